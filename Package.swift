@@ -152,6 +152,12 @@ let targets: [Target] = [
         name: "CDocuments", path: "Sources/C/CDocuments",
         cSettings: cSettings + [.unsafeFlags(["-O2"])],
         linkerSettings: [.linkedLibrary(":libre2.a"), .linkedLibrary("cbor")]),
+    // Linked statically, so that a node needs no further packages.
+    .target(
+        name: "CSearch", path: "Sources/C/CSearch", cSettings: cSettings,
+        linkerSettings: [
+            .linkedLibrary(":libstemmer.a"), .linkedLibrary(":libutf8proc.a"), .linkedLibrary("m"),
+        ]),
     // The commit in `--version` and INFO. A target of its own, so that a new commit costs only a link.
     .target(
         name: "CCommit", path: "Sources/C/CCommit",
@@ -176,8 +182,12 @@ let targets: [Target] = [
     pure("Sources/Data/Documents", ["Store", "Bytes", "CDocuments"]),
     pure("Sources/Data/Bloom", ["Store", "Bytes"]),
     pure(
+        "Sources/Data/Search",
+        ["Documents", "Store", "Cluster", "RESP", "Bytes", "CSearch", heap]),
+    pure("Sources/Data/Aggregation", ["Search", "RESP", "Bytes", "CSearch", heap]),
+    pure(
         "Sources/Data/Commands",
-        ["Bloom", "Documents", "Tenants", "Store", "Cluster", "RESP", "Bytes"]),
+        ["Search", "Bloom", "Documents", "Tenants", "Store", "Cluster", "RESP", "Bytes"]),
     pure("Sources/Data/Access", ["Commands", "Tenants", "RESP", "Cryptography", "Bytes"]),
     pure("Sources/Data/Scripting", data + ["Access", "CScripting"]),
 
@@ -187,7 +197,7 @@ let targets: [Target] = [
     pure("Sources/Consensus/PeerProtocol", ["Raft", "Cluster", "RESP", "Bytes"]),
     pure(
         "Sources/Consensus/Replication",
-        data + ["Tiering", "PeerProtocol", "Access", "Scripting", "Raft", deque]),
+        data + ["Search", "Tiering", "PeerProtocol", "Access", "Scripting", "Raft", deque]),
     pure("Sources/Consensus/Coordination", data + ["Replication", "Access", "Scripting", "Raft"]),
 
     pure(
@@ -205,12 +215,13 @@ let targets: [Target] = [
     pure("Sources/Node/PubSub", belowNode + ["Peers"]),
     pure("Sources/Node/ClusterMode", belowNode + ["Routing", "Peers"]),
     pure("Sources/Node/ClientTasks", belowNode + ["Routing"]),
+    pure("Sources/Node/Queries", belowNode + ["ClientTasks", "Aggregation", "Search", "Tiering"]),
     pure("Sources/Node/ChangeConsumers", belowNode + ["ClientTasks", "PubSub", "Routing"]),
     pure(
         "Sources/Node/Clients",
         belowNode + [
             "AccessControl", "PubSub", "ClusterMode", "ClientTasks", "ChangeConsumers", "Routing",
-            "Peers", "Coordination", "Cryptography",
+            "Queries", "Peers", "Coordination", "Cryptography",
         ]),
     pure(
         "Sources/Node/Engine",

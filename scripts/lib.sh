@@ -53,7 +53,8 @@ need_to_build() {
     need /usr/include/uv.h libuv1-dev /usr/include/lz4.h liblz4-dev /usr/include/xxhash.h libxxhash-dev \
         /usr/include/openssl/ssl.h libssl-dev /usr/include/lua5.1/lua.h liblua5.1-0-dev /usr/include/zlib.h zlib1g-dev \
         "/usr/lib/$(uname -m)-linux-gnu/libmimalloc.so" libmimalloc-dev /usr/include/rocksdb/c.h librocksdb-dev \
-        /usr/include/rapidjson/reader.h rapidjson-dev /usr/include/cbor.h libcbor-dev /usr/include/re2/re2.h libre2-dev
+        /usr/include/rapidjson/reader.h rapidjson-dev /usr/include/cbor.h libcbor-dev /usr/include/re2/re2.h libre2-dev \
+        /usr/include/libstemmer.h libstemmer-dev /usr/include/utf8proc.h libutf8proc-dev
 }
 need_redis_cli() { need redis-cli redis-tools; }
 need_redis_server() { need redis-server redis-server redis-cli redis-tools; }

@@ -8,7 +8,7 @@
 FROM swift:6.3-bookworm AS build
 RUN apt-get update \
     && apt-get install -y --no-install-recommends libuv1-dev liblz4-dev libxxhash-dev liblua5.1-0-dev libssl-dev \
-        librocksdb-dev zlib1g-dev rapidjson-dev libcbor-dev libre2-dev \
+        librocksdb-dev zlib1g-dev rapidjson-dev libcbor-dev libre2-dev libstemmer-dev libutf8proc-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY . .

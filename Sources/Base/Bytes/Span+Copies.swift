@@ -15,6 +15,10 @@ extension Span<UInt8> {
         return true
     }
 
+    public func begins(with prefix: Span<UInt8>) -> Bool {
+        extracting(first: prefix.count).hasSameBytes(as: prefix)
+    }
+
     /// The bytes before the first zero. Where Redis uses C's functions for texts, it sees no more.
     @inlinable
     public var beforeZero: Span<UInt8> {

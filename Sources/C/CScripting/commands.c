@@ -190,8 +190,8 @@ void add_common_functions(lua_State *state) {
     set_number(state, "LOG_NOTICE", 2);
     set_number(state, "LOG_WARNING", 3);
     // The Redis version that HELLO and INFO name.
-    set_number(state, "REDIS_VERSION_NUM", 0x00070400);
-    lua_pushliteral(state, "7.4.0");
+    set_number(state, "REDIS_VERSION_NUM", 0x00080000);
+    lua_pushliteral(state, "8.0.0");
     lua_setfield(state, -2, "REDIS_VERSION");
 }
 

@@ -124,7 +124,7 @@ public struct Selector: Sendable {
         // Filtering would not do: how far a cursor has moved tells whether a key begins with the prefix.
         case .node(.changes):
             let prefix = request[1].copied
-            return readsAll(from: prefix, upTo: prefix) ? nil : Denial(.key, prefix)
+            return permitsAll(beginningWith: prefix, writes: false) ? nil : Denial(.key, prefix)
         case .node(.snapshot), .node(.sync), .node(.archive):
             return readsAllKeys ? nil : Denial(.key, Array("*".utf8))
         case .keyed where spec.crossGroup == .sort:
@@ -138,6 +138,19 @@ public struct Selector: Sendable {
             if Glob.matchesAll(pattern.text.span) || pattern.glob.matchesAlone(key) { return true }
         }
         return false
+    }
+
+    /// Whether it may read every key with this prefix, or also change it.
+    func permitsAll(beginningWith prefix: Word, writes: Bool) -> Bool {
+        func isCovered(by permits: (_ reads: Bool, _ writes: Bool) -> Bool) -> Bool {
+            keys.contains {
+                permits($0.reads, $0.writes) && prefix.starts(with: $0.glob.prefix)
+                    && (Glob.matchesAll($0.text.span)
+                        || $0.text == $0.glob.prefix + [UInt8(ascii: "*")])
+            }
+        }
+        return hasAllKeys
+            || isCovered { reads, _ in reads } && (!writes || isCovered { _, writes in writes })
     }
 
     private var readsAllKeys: Bool { keys.contains { $0.reads && Glob.matchesAll($0.text.span) } }

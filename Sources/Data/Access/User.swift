@@ -160,6 +160,16 @@ public final class User: Sendable {
         rules.selectors.contains { $0.commands[spec.id] }
     }
 
+    /// Whether one selector permits the command, and to read all keys with these prefixes, or also to change them.
+    public func permits(_ spec: CommandSpec, onKeysBeginningWith prefixes: [Word], writes: Bool)
+        -> Bool
+    {
+        rules.selectors.contains { selector in
+            (selector.commands[spec.id] || selector.firstArguments[spec.id] != nil)
+                && prefixes.allSatisfy { selector.permitsAll(beginningWith: $0, writes: writes) }
+        }
+    }
+
     /// Like `denial(of:_:)`, for a command that was copied; nil too if it is no command.
     public func denial(of words: [Word]) -> Denial? {
         let packed = PackedRequest(words)

@@ -29,6 +29,8 @@ extension CommandContext {
     /// for now. Keys that only turn up during execution, in SORT's patterns or in a script, are not covered.
     public func requestValues(of request: Request, _ spec: CommandSpec, in database: Int) -> Int {
         guard keyspace.mayHaveColdValues else { return 0 }
+        // A query finds out only as it runs which values it needs.
+        if spec.id == Indexes.queryID { return 0 }
         if case .everyGroup(.feed) = spec.scope, !spec.isWrite {
             return Feed.requestValues(of: request, self, in: database)
         }

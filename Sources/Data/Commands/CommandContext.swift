@@ -1,5 +1,6 @@
 public import Bytes
 public import RESP
+public import Search
 public import Store
 
 /// What command handlers work on: the keys of one replica, the reply, and the context of one
@@ -80,6 +81,8 @@ public struct CommandContext: ~Copyable {
     public var entry: UInt64 = 0
     /// Elements that the logged command or its whole transaction has examined; see `mayLookAt`.
     public var lookedAt = 0
+    /// The secondary indexes; nil while there are none. No logged command may look at them.
+    public var indexer: Indexer?
     /// Created by the first JSON command.
     var jsonWorkspace: JSONWorkspace?
     private let addressOnly = AddressOnly()

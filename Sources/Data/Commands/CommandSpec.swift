@@ -235,12 +235,13 @@ public struct CommandCategories: OptionSet, Sendable {
     public static let scripting = CommandCategories(bit: 20)
     public static let json = CommandCategories(bit: 21)
     public static let bloom = CommandCategories(bit: 22)
+    public static let search = CommandCategories(bit: 23)
 
     /// Without the `@`.
     public static let names: [StaticString] = [
         "keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap",
         "hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous",
-        "connection", "transaction", "scripting", "json", "bloom",
+        "connection", "transaction", "scripting", "json", "bloom", "search",
     ]
 
     /// These categories and the ones that follow from a command's flags.

@@ -2,6 +2,7 @@ internal import Bloom
 internal import Bytes
 internal import Documents
 public import RESP
+internal import Search
 internal import Store
 internal import Tenants
 
@@ -21,7 +22,7 @@ public enum CommandTable {
         Bitmaps.commands, HyperLogLogs.commands, Geo.commands, Connection.commands,
         ClusterMode.commands, Memory.commands, Once.commands, Watch.commands, Blocking.commands,
         Streams.commands, PubSub.commands, Readiness.commands, Sentinel.commands, Scripts.commands,
-        Operations.commands, Feed.commands, Etcd.commands, BloomFilters.commands,
+        Operations.commands, Feed.commands, Etcd.commands, BloomFilters.commands, Indexes.commands,
     ]
 
     /// The number of commands without subcommands, as of a cluster version.
@@ -115,7 +116,9 @@ public enum CommandTable {
 extension Extensions {
     /// The value types and parts that the command families need.
     static var standard: Extensions {
-        Extensions(valueTypes: [StoredJSON.self, BloomValue.storedType], parts: [TenantTable()])
+        Extensions(
+            valueTypes: [StoredJSON.self, BloomValue.storedType],
+            parts: [TenantTable(), IndexCatalog()])
     }
 }
 

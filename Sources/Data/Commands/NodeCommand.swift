@@ -44,9 +44,16 @@ public enum NodeCommand: Sendable {
     case keyProfile(ProfileCommand)
     case latency(LatencyCommand)
     case module(ModuleCommand)
+    case search(SearchCommand)
     case save, rewriteLog, shutdown, failover, lolwut, migrate
     /// SYNC and PSYNC, REPLCONF, and REPLICAOF.
     case sync, configureReplica, replicaOf
+
+    /// The `FT.*` commands.
+    public enum SearchCommand: Sendable {
+        case create, alter, drop, addAlias, updateAlias, deleteAlias
+        case list, info, search, aggregate, readCursor, deleteCursor
+    }
 
     public enum LogCommand: Sendable { case get, length, reset, help }
 
@@ -77,7 +84,7 @@ public enum NodeCommand: Sendable {
     public var mayWait: Bool {
         switch self {
         case .auth, .hello, .config(.set), .config(.rewrite), .debug, .cluster(.slotStatistics),
-            .client(.tracking):
+            .client(.tracking), .search:
             true
         case .access(let command): [.setUser, .deleteUsers, .load, .save].contains(command)
         default: false
@@ -90,7 +97,7 @@ public enum NodeCommand: Sendable {
         case .snapshot, .meet, .forget, .transfer, .split, .merge, .drain, .config(.set),
             .config(.rewrite), .archive,
             .sync, .migrate, .failover, .changes, .largestKeys, .hotKeys, .keyProfile(.get),
-            .tenantRights, .tenants:
+            .tenantRights, .tenants, .search:
             true
         default: false
         }

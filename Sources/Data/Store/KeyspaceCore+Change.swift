@@ -14,6 +14,7 @@ extension KeyspaceCore {
     @inline(__always)
     private func open(_ item: Item, _ site: Keyspace.Site) -> OpenItem {
         let open = OpenItem(item, ChangePermit())
+        noteChange(of: item, at: site)
         if state.isKeeping { keep(open, site, .shared) }
         return open
     }
@@ -96,6 +97,7 @@ extension KeyspaceCore {
         state.databases[site.database].insert(
             open.item, slot: site.slot, hash: site.hash, ChangePermit())
         enrol(open, at: site)
+        noteChange(of: open.item, at: site)
         state.databases[site.database].charge(open.item.heapBytes, slot: site.slot)
         guard let expiry else { return }
         state.databases[site.database].expiries.insert(open, expiry: expiry, slot: site.slot)
@@ -154,6 +156,7 @@ extension KeyspaceCore {
         let before = vacant.item.heapBytes
         fill(vacant)
         enrol(vacant, at: site)
+        noteChange(of: vacant.item, at: site)
         noteUse(of: vacant.item, at: now)
         noteHeat(of: vacant.item, at: site)
         state.databases[site.database].charge(vacant.item.heapBytes - before, slot: site.slot)
@@ -165,6 +168,7 @@ extension KeyspaceCore {
         _ old: Item, _ site: Keyspace.Site, headroom: Int, expiry: ExpiryChange
     ) -> OpenItem {
         let open = OpenItem(old, ChangePermit())
+        noteChange(of: old, at: site)
         closeEditLogs(at: site)
         dismiss(old, at: site)
         if state.isKeeping { keep(open, site, .moved) }
@@ -265,6 +269,7 @@ extension KeyspaceCore {
     /// Removes a key. All handles are stale afterwards.
     func remove(_ item: Item, at site: Keyspace.Site) {
         state.version &+= 1
+        noteChange(of: item, at: site)
         closeEditLogs(at: site)
         if item.hasExpiry { state.databases[site.database].expiries.remove(item, slot: site.slot) }
         dismiss(item, at: site)
@@ -316,6 +321,7 @@ extension KeyspaceCore {
         // A database without keys may still have tables.
         guard state.databases[database].bytes > 0 else { return }
         state.version &+= 1
+        noteChangeOfAll(in: database)
         closeEditLogs()
         let empty = Database(isOrdered: state.databases[database].isOrdered)
         let old = state.databases.exchange(empty, at: database)
@@ -330,6 +336,7 @@ extension KeyspaceCore {
     /// Exchanges the keys of two databases in constant time.
     func swapDatabases(_ one: Int, _ other: Int) {
         state.version &+= 1
+        noteChangeOfAll(in: min(one, other))
         closeEditLogs()
         let first = state.databases.exchange(Database(), at: one)
         let second = state.databases.exchange(first, at: other)

@@ -30,6 +30,8 @@ struct KeyspaceState: ~Copyable {
     var tiering = TieringState()
     /// Nil unless an export follows some values.
     var editLogs: EditLogs?
+    var changedKeys: ChangedKeyLog?
+    var derivedBytes = 0
     private let addressOnly = AddressOnly()
 
     init(isOrdered: Bool) {
@@ -64,6 +66,7 @@ struct KeyspaceCore {
     /// Heap bytes of everything. O(1).
     var heapBytes: Int {
         var sum = state.dropQueue.bytes + state.image.bytes + state.speculation.bytes
+        sum += state.derivedBytes
         for database in 0..<Keyspace.databaseCount {
             sum += state.databases[database].heapBytes
         }

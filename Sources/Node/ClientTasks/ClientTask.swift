@@ -13,10 +13,16 @@ public protocol ClientTask {
     mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep
     /// The previous step has met a split or a merge. Returns whether the task can go on without its replies; by default not.
     mutating func discardStep() -> Bool
+    /// The last step, after a group has replied with an error. By default that error is the reply.
+    func finish(after error: String) -> TaskStep
+    /// The memory that counts as its client's, in bytes. By default 0.
+    var heldBytes: Int { get }
 }
 
 extension ClientTask {
     public func discardStep() -> Bool { false }
+    public func finish(after error: String) -> TaskStep { .error(error) }
+    public var heldBytes: Int { 0 }
 }
 
 /// What a task does next.
@@ -29,6 +35,8 @@ public enum TaskStep {
     case host(HostRequest)
     /// Waits until the wakeup is raised or over. There are no replies.
     case wait(WatchWakeup)
+    /// Continues after other clients have had their turn. There are no replies.
+    case yield
     case reply((inout ReplyWriter) -> Void)
 
     public static func error(_ text: String) -> TaskStep { .reply { $0.error(text: text) } }
@@ -71,8 +79,15 @@ public final class TaskRun {
     private var movedSince: Instant?
     public let startedAt: Instant
 
-    public init(_ task: any ClientTask, now: Instant) {
+    /// Those of its writes.
+    private let flags: LoggedCommand.Flags
+
+    public var heldBytes: Int { task.heldBytes }
+
+    /// - Parameter importID: that of the client, if it is an importer.
+    public init(_ task: any ClientTask, importID: UInt32? = nil, now: Instant) {
         self.task = task
+        flags = LoggedCommand.Flags(importID: importID ?? 0)
         startedAt = now
     }
 
@@ -97,10 +112,10 @@ public final class TaskRun {
         requests = []
         if awaitsNewerMap(after: replies, context) { return nil }
         let step =
-            replies.lazy.compactMap(\.errorText).first.map(TaskStep.error)
+            replies.lazy.compactMap(\.errorText).first.map(task.finish(after:))
             ?? task.next(after: replies, context)
         switch step {
-        case .reply: break
+        case .reply, .yield: break
         case .host: awaitsHost = true
         case .wait(let wakeup): awaited = wakeup
         case .ask(let calls), .poll(let calls, _):
@@ -109,7 +124,8 @@ public final class TaskRun {
                 requests.append(
                     router.send(
                         call.arguments, to: call.group, in: call.isWrite ? .writes : .reads,
-                        database: call.database, waking: session, context))
+                        flags: call.isWrite ? flags : [], database: call.database, waking: session,
+                        context))
             }
         }
         return step

@@ -3,6 +3,7 @@ internal import Commands
 internal import Configuration
 public import NodeCore
 internal import PeerProtocol
+internal import Queries
 internal import RESP
 public import Raft
 internal import Replication
@@ -41,6 +42,7 @@ extension Clients {
         let refused = dispatcher.waiting.retryBlocked(
             &sessions, refusal: Self.downError, since: limit, now: context.now.boot)
         context.diagnostics.count(.timedOutCommands, refused)
+        searchService.expireCursors(now: context.now.boot)
         expireMoved(since: limit, &router, &context)
         router.tickCoordinator(givingUpSince: limit, &context)
     }

@@ -8,6 +8,7 @@ public import NodeCore
 public import PeerProtocol
 public import Peers
 public import PubSub
+internal import Queries
 public import RESP
 public import Raft
 public import Routing
@@ -22,6 +23,7 @@ public struct Clients: ~Copyable {
     public internal(set) var sessions = SessionTable()
     var dispatcher: Dispatcher
     var clusterScans = ClusterScans()
+    let searchService = SearchService()
     /// As of the last `announceMaster`.
     var announcedView: SentinelView?
     /// When the node last resumed after a long stall: the process or the machine may have been suspended.

@@ -192,6 +192,8 @@ extension Engine {
             return reply(index) {
                 $0.help(["MODULE <subcommand>:", "LIST", "    Lists the built-in modules."])
             }
+        case .search(let command):
+            return clients.search(index, command, request, spec, &router, &context)
         case .save: return save(index)
         case .rewriteLog:
             let hasBegun = groups.saveAll()

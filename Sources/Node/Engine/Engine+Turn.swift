@@ -344,10 +344,11 @@ extension Engine {
                 || memory.isExceeded && context.capacity.isStoreFull
                 ? .disk : memory.isExceeded ? .memory : nil)
         if let bytes = memory.scriptBytes(besides: images) { context.scriptMemory.bytesMax = bytes }
+        let clientBytes = min(
+            context.configuration.maxMemoryClients.bytes(of: processBytes),
+            memory.clientBytes(besides: images + context.scriptMemory.usedBytes))
         context.clientMemory.renew(
-            bytesMax: min(
-                context.configuration.maxMemoryClients.bytes(of: processBytes),
-                memory.clientBytes(besides: images + context.scriptMemory.usedBytes)),
+            bytesMax: clientBytes - min(clientBytes / 2, clients.searchCursors.bytes),
             peerReplyBytes: peers.longReplyBytes + router.partialReplyBytes)
     }
 

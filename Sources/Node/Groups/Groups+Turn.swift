@@ -120,6 +120,11 @@ extension Groups {
         if replicas[group].isRunningScript || !busyNotices.isEmpty {
             tellWhetherBusy(group, &peers, &context)
         }
+        if replicas[group].maintainIndexes(
+            groups: replicas.active.count, mayGrow: context.capacity.memory.hasSpaceForIndexes)
+        {
+            freedMemory.purge()
+        }
         replicas[group].endTurn(context.moment)
         carryOut(group, &peers, &context)
     }

@@ -9,6 +9,7 @@ public struct BuiltInModule: Sendable {
 
     public static let all = [
         Self(name: "ReJSON", category: .json), Self(name: "bf", category: .bloom),
+        Self(name: "search", category: .search),
     ]
     private static let version: Int64 = 80000
 

@@ -58,7 +58,8 @@ extension Router {
     /// - Parameter waiter: the session to wake when the reply arrives.
     public mutating func send(
         _ arguments: [[UInt8]], to group: GroupID, in queue: OriginQueue = .reads,
-        database: Int = 0, waking waiter: SessionID? = nil, _ context: borrowing NodeContext
+        flags: LoggedCommand.Flags = [], database: Int = 0, waking waiter: SessionID? = nil,
+        _ context: borrowing NodeContext
     ) -> GroupRequest {
         let request = GroupRequest(sentAt: context.now.boot, waiter: waiter)
         guard routes.contains(group), context.cluster.muteReason == nil else {
@@ -69,7 +70,7 @@ extension Router {
         requests.pending[requests.nextNumber] = request
         let packed = PackedRequest(arguments)
         _ = routes[group].append(
-            packed.request, to: queue, flags: .noTouch, database: database,
+            packed.request, to: queue, flags: flags.union(.noTouch), database: database,
             slotsEnd: context.cluster.slotsEnd(of: group),
             session: SessionID(request: requests.nextNumber), ticket: 0,
             command: CommandStatistics.none,

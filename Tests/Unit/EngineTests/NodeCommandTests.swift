@@ -13,7 +13,8 @@ import Testing
         let node = try SingleNode()
         let reply = node.ask(line + "\r\n", try node.open())
         #expect(
-            reply.contains("ReJSON") && reply.contains("bf") && reply.ranges(of: "80000").count == 2
+            reply.contains("ReJSON") && reply.contains("bf") && reply.contains("search")
+                && reply.ranges(of: "80000").count == 3
         )
     }
 

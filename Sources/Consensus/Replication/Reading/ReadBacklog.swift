@@ -59,6 +59,11 @@ struct ReadBacklog: ~Copyable {
     /// How often each read is parked: an origin may send one twice.
     private var parkedCounts: [Name: Int] = [:]
 
+    /// Whether these are the slices of queries.
+    let isOfQueries: Bool
+
+    init(isOfQueries: Bool = false) { self.isOfQueries = isOfQueries }
+
     var isEmpty: Bool { items.isEmpty && parked.isEmpty }
     var hasParked: Bool { !parked.isEmpty }
     var byteCount: Int { bytes.count + parkedBytes.count }

@@ -3,6 +3,7 @@ internal import Commands
 internal import PeerProtocol
 internal import RESP
 internal import Raft
+internal import Search
 internal import Store
 internal import Tiering
 
@@ -11,6 +12,8 @@ public struct Reader: ~Copyable {
     private var backlog = ReadBacklog()
     /// WATCHes, which wait longer than other reads.
     private var watches = ReadBacklog()
+    /// The slices of queries, which get a limited share of each turn. Only a leader has any.
+    private var queries = ReadBacklog(isOfQueries: true)
     /// Requests for the read index, this replica's and its followers'.
     public var readIndex = ReadIndexRequests()
     /// Whether reads of this turn relied on the lease.
@@ -20,10 +23,10 @@ public struct Reader: ~Copyable {
     private let addressOnly = AddressOnly()
 
     /// Bytes of the waiting reads, without WATCHes.
-    public var backlogBytes: Int { backlog.byteCount }
-    /// Whether reads other than WATCHes wait.
+    public var backlogBytes: Int { backlog.byteCount + queries.byteCount }
+    /// Whether reads other than WATCHes and queries wait.
     public var hasBacklog: Bool { !backlog.isEmpty }
-    var isEmpty: Bool { backlog.isEmpty && watches.isEmpty }
+    var isEmpty: Bool { backlog.isEmpty && watches.isEmpty && queries.isEmpty }
 
     mutating func add(
         _ command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
@@ -31,6 +34,9 @@ public struct Reader: ~Copyable {
     ) {
         if command.flags.contains(.watches) {
             watches.append(
+                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
+        } else if queue == .reads, Indexes.isQuery(encoded: command.arguments) {
+            queries.append(
                 command, sequence: sequence, origin: origin, queue: queue, stream: stream)
         } else {
             backlog.append(
@@ -42,12 +48,14 @@ public struct Reader: ~Copyable {
     mutating func removeAll() {
         backlog.removeAll()
         watches.removeAll()
+        queries.removeAll()
         readIndex.removeAll()
     }
 
     func checkInvariants() {
         backlog.checkInvariants()
         watches.checkInvariants()
+        queries.checkInvariants()
         readIndex.checkInvariants()
     }
 
@@ -89,15 +97,18 @@ public struct Reader: ~Copyable {
     ) {
         // Speculatively executed commands come before a WATCH, and have no index yet.
         let hasWatches = watches.waiting > 0 && !state.isSpeculating
-        guard backlog.waiting > 0 || hasWatches, core.committedInTerm else { return }
+        guard backlog.waiting + queries.waiting > 0 || hasWatches, core.committedInTerm else {
+            return
+        }
         // Under the lease they join the last confirmed round, unless earlier reads wait for a later one.
         var round = core.confirmedReadRound
-        if round < max(1, backlog.lastRound, watches.lastRound)
+        if round < max(1, backlog.lastRound, watches.lastRound, queries.lastRound)
             || !core.holdsLease(now: moment.now, liveness: moment.liveness)
         {
             round = core.beginReadRound()
         }
         backlog.assign(round: round, index: core.commit)
+        queries.assign(round: round, index: core.commit)
         guard hasWatches else { return }
         watches.assign(round: round, index: core.lastIndex)
     }
@@ -108,19 +119,27 @@ public struct Reader: ~Copyable {
     mutating func prepare(_ core: borrowing RaftCore, _ state: borrowing ReplicatedState) {
         readIndex.replyToConfirmed(core)
         hasMoreToServe = false
-        if backlog.hasParked, !state.isSpeculating, let tier = state.tier {
+        if backlog.hasParked || queries.hasParked, !state.isSpeculating, let tier = state.tier {
             backlog.unpark(upTo: tier.completedTicket)
+            queries.unpark(upTo: tier.completedTicket)
         }
     }
 
-    /// Runs `serveBacklog` for the reads, and then for the WATCHes.
+    /// Runs `serveBacklog` for the reads, the queries and the WATCHes.
     mutating func serve(
         clock: Int64?, defersPeers: Bool, _ core: borrowing RaftCore,
         _ state: inout ReplicatedState, _ delivery: inout Delivery, _ scripts: inout ScriptRunner,
         _ random: inout SeededGenerator
     ) -> (reads: Int64?, watches: Int64?) {
-        let ofReads = serveBacklog(
+        var ofReads = serveBacklog(
             clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
+        if !queries.isEmpty, clock != nil {
+            swap(&backlog, &queries)
+            let ofQueries = serveBacklog(
+                clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
+            swap(&backlog, &queries)
+            if let ofQueries { ofReads = max(ofReads ?? .min, ofQueries) }
+        }
         guard !watches.isEmpty else { return (ofReads, nil) }
         swap(&backlog, &watches)
         defer { swap(&backlog, &watches) }
@@ -169,10 +188,12 @@ public struct Reader: ~Copyable {
                 invariantFailed("a read with an index and without a clock")
             }
             let start = state.context.reply.bytes.count
-            if start > ReplicationLimits.replyBytesAtOnce {
+            let indexer = backlog.isOfQueries ? state.context.indexerIfNeeded() : nil
+            if start > ReplicationLimits.replyBytesAtOnce || indexer?.mayServe == false {
                 hasMoreToServe = true
                 return nil
             }
+            indexer?.mayAwaitValues = !item.wasParked
             var status: ReplyStatus =
                 item.isStep || state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
             if !item.flags.contains(.abandoned), status == .complete {
@@ -194,6 +215,11 @@ public struct Reader: ~Copyable {
                     ? executeFirst(
                         item, clock: time, limit: delivery.replyLimit, core, &state, &scripts,
                         &random) : backlog.executeFirst(&state)
+                if let indexer, exchange(&indexer.awaitsValues, with: false), let tier = state.tier
+                {
+                    backlog.parkFirst(until: tier.lastTicket)
+                    continue
+                }
                 if outcome == .moved || outcome == .divided { status = .moved }
                 // In the log it gets its turn, and here it would hold up all other reads.
                 if outcome == .needsLog { status = .returned }

@@ -5,6 +5,7 @@ internal import PeerProtocol
 internal import RESP
 public import Raft
 public import Scripting
+internal import Search
 public import Store
 internal import Tiering
 
@@ -44,6 +45,8 @@ public struct Replica: ~Copyable {
     public var isMoving = false
     /// Nil unless this is a read replica.
     public var readerPhase: ReaderPhase?
+    /// The applied index at which the catalog was last checked for indexes.
+    var indexesCheckedAt: LogIndex?
     private let addressOnly = AddressOnly()
 
     /// - Parameters:
@@ -191,7 +194,7 @@ public struct Replica: ~Copyable {
     /// Whether work remains, so that the next turn should run at once.
     public var hasWork: Bool {
         applier.hasMoreToApply || reader.hasMoreToServe || isRunningScript
-            || isLeader && waiters.hasWork(core, state)
+            || isLeader && waiters.hasWork(core, state) || state.context.indexer?.hasWork == true
     }
 
     /// Whether turns may leave this replica out: see `RaftCore.mayQuiesce`. The node must also wake it for its
@@ -200,7 +203,9 @@ public struct Replica: ~Copyable {
     /// - Parameter isAlone: as for `lead`.
     public func mayQuiesce(isAlone: Bool, _ moment: Moment) -> Bool {
         guard hasState, state.applied == core.lastIndex, moment.clock != nil else { return false }
-        guard !hasClients, !hasEvents, !state.context.keyspace.hasPendingCleanup else {
+        guard !hasClients, !hasEvents, !state.context.keyspace.hasPendingCleanup,
+            state.context.indexer?.isIdle != false
+        else {
             return false
         }
         // A witness that leads is looking for a successor.

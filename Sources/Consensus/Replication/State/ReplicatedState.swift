@@ -4,6 +4,7 @@ public import Commands
 public import PeerProtocol
 internal import RESP
 public import Raft
+internal import Search
 internal import Store
 
 /// Everything that the replicas of a group must agree on. Only `apply` changes it, entry by entry
@@ -107,7 +108,9 @@ public struct ReplicatedState: ~Copyable {
         for part in parts where walksKeys || type(of: part) != ScriptRegistry.self {
             part.checkInvariants()
         }
-        if walksKeys { context.keyspace.checkInvariants() }
+        guard walksKeys else { return }
+        context.keyspace.checkInvariants()
+        context.indexer?.checkInvariants(against: context.keyspace)
     }
 
     /// Clears the state before a snapshot is loaded.
@@ -116,6 +119,7 @@ public struct ReplicatedState: ~Copyable {
         discardInheritance()
         retirement = nil
         if context.keyspace.isImaging { context.keyspace.abandonImage() }
+        context.takeIndexer()
         context.keyspace.reset()
         context.allocation = AllocationBudget()
         context.watched = nil

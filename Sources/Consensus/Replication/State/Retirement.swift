@@ -2,6 +2,7 @@ public import Bytes
 internal import Cluster
 internal import Commands
 public import Raft
+internal import Search
 internal import Store
 
 /// The payload of an entry of kind `retire`: `u8 version | log time | varint child | varint term`.
@@ -44,6 +45,7 @@ public final class Retirement {
     private let slots: SlotRange
     private let sessionKey: SipHash
     private let journal: DirtyKeyJournal?
+    private var indexer: Indexer?
     private var keyspace: Keyspace
     /// Empty once the inheritance is handed on or discarded.
     private var parts: [any StatePart]
@@ -56,6 +58,7 @@ public final class Retirement {
         sessionKey = state.sessionKey
         parts = state.parts
         journal = state.context.journal
+        indexer = state.context.takeIndexer()
         keyspace = state.context.keyspace.takeKeys()
         for part in state.context.keyspace.extensions.parts {
             keyspace.replace(part)
@@ -68,7 +71,7 @@ public final class Retirement {
     public var hasInheritance: Bool { !parts.isEmpty }
 
     /// Its size in memory, in bytes.
-    public var memoryBytes: Int { keyspace.memoryBytes }
+    public var memoryBytes: Int { keyspace.memoryBytes + (indexer?.heapBytes ?? 0) }
 
     /// Makes the state of the merged group, once. Like a group that is split off, it needs no deduplication table.
     public func join(_ upper: Retirement) -> ReplicatedState {
@@ -89,6 +92,11 @@ public final class Retirement {
         state.applied = max(index, upper.index)
         state.context.journal = DirtyKeyJournal(
             joining: journal, upper.journal, after: state.applied)
+        let indexers = [indexer, upper.indexer].compactMap { $0 }
+        if !indexers.isEmpty {
+            let joined = Indexer.joining(indexers, for: state.context.keyspace)
+            state.context.indexer = joined
+        }
         dropParts()
         upper.dropParts()
         return state
@@ -109,6 +117,7 @@ public final class Retirement {
 
     private func dropParts() {
         parts = []
+        indexer = nil
         for part in keyspace.extensions.parts { keyspace.replace(type(of: part).init()) }
     }
 }

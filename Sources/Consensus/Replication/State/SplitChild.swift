@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 public import Raft
+internal import Search
 internal import Store
 
 /// A group that was split off another one: see `Splitting.swift` in `Cluster`.
@@ -45,6 +46,8 @@ extension ReplicatedState {
             upper.replace(part.split(at: split.slot))
             replace(part)
         }
+        let indexer = context.indexer?.split(at: split.slot, for: upper.context.keyspace)
+        upper.context.indexer = indexer
         upper.applied = applied
         delivery.splitChild = SplitChild(upper)
     }

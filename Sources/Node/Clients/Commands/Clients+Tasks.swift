@@ -4,6 +4,7 @@ internal import ClientTasks
 public import ClusterMode
 public import Commands
 public import NodeCore
+internal import Queries
 public import Routing
 
 /// MIGRATE, SKEIN.CHANGES and the other commands that run as a `ClientTask`.
@@ -18,7 +19,8 @@ extension Clients {
             if let error = refusal ?? context.whyNoMember.map({ "CLUSTERDOWN \($0)" }) {
                 return reply(index, error, &context)
             }
-            sessions[index].pipeline.task = TaskRun(make(), now: context.now.boot)
+            sessions[index].pipeline.task = TaskRun(
+                make(), importID: sessions[index].migration.importID, now: context.now.boot)
         }
         // Each step has its own timeout, so the task as a whole has none.
         let session = sessions[index].id
@@ -30,6 +32,7 @@ extension Clients {
         case .reply(let write): return reply(index, &context, write)
         case .host(let request): _ = askHost(index, request)
         case .poll(_, let wakeup): dispatcher.consumers.watchers.add(wakeup, waking: session)
+        case .yield: sessions.markReady(index)
         case .ask, .wait, nil: break
         }
         return retryLater(index, context)
@@ -58,6 +61,25 @@ extension Clients {
     ) -> NodeCommandStep? {
         let task = TenantListing(spec, user: userName(index))
         return run(index, task, &router, &context)
+    }
+
+    /// The `FT.*` commands.
+    public mutating func search(
+        _ index: Int, _ command: NodeCommand.SearchCommand, _ request: NodeRequest,
+        _ spec: CommandSpec, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let caller = SearchService.Caller(
+            user: userName(index), database: sessions[index].database,
+            isInTransaction: sessions[index].pipeline.completing != nil)
+        let (service, seed) = (searchService, context.random.next())
+        return run(
+            index, service.task(for: command, request, spec, from: caller, seed: seed), &router,
+            &context)
+    }
+
+    /// The open cursors of FT.AGGREGATE, and the memory of their rows.
+    public var searchCursors: (count: Int, bytes: Int) {
+        (searchService.cursorCount, searchService.cursorBytes)
     }
 
     /// SKEIN.LARGEST

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ChangeConsumers
+internal import ClientTasks
 internal import NodeCore
 internal import PubSub
 internal import RESP
@@ -29,6 +30,7 @@ extension Session {
         if let transaction { bytes += transaction.heldBytes }
         if let completing = pipeline.completing { bytes += completing.heldBytes }
         if let subscriptions { bytes += subscriptions.heldBytes }
+        if let task = pipeline.task { bytes += task.heldBytes }
         if let tracking { bytes += tracking.heldBytes }
         return bytes + (pipeline.gather?.byteCount ?? 0)
     }

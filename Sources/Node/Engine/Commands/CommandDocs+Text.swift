@@ -49,6 +49,20 @@ extension CommandDocs {
         bf.mexists key item...: Tells for each item whether it may be in a Bloom filter.
         bf.reserve key rate capacity [EXPANSION factor] [NONSCALING]: Creates an empty Bloom filter.
         bf.scandump key cursor: Returns the next chunk of a Bloom filter.
+        @search
+        ft._list: Lists the indexes that the user may query.
+        ft.aggregate index query [argument]...: Groups, computes, filters and sorts the documents that match a query.
+        ft.aliasadd alias index: Gives an index another name.
+        ft.aliasdel alias: Removes an alias.
+        ft.aliasupdate alias index: Points an alias at an index, whether it exists or not.
+        ft.alter index SCHEMA ADD field...: Adds fields to an index, and rebuilds it.
+        ft.create index [ON (HASH | JSON)] [PREFIX count prefix...] SCHEMA field...: Creates an index of hashes or JSON documents.
+        ft.cursor: Continues or ends an aggregation.
+        ft.cursor|read index cursor [COUNT count]: Returns the next rows of an aggregation.
+        ft.cursor|del index cursor: Discards the remaining rows of an aggregation.
+        ft.dropindex index [DD]: Drops an index, and with DD deletes its documents.
+        ft.info index: Describes an index.
+        ft.search index query [argument]...: Counts the documents that match a query, and returns a page of them.
         @hyperloglog
         pfadd key [element]...: Adds elements to a HyperLogLog.
         pfcount key...: Estimates the number of distinct elements in some HyperLogLogs.
@@ -493,6 +507,13 @@ extension CommandDocs {
         skein.nodes: Lists the nodes.
         skein.range first last [LIMIT limit] [REV]: Lists keys in the order of their names.
         skein.ready: Succeeds if clients should use this node.
+        skein.query verb argument...: Only nodes send this.
+        skein.index: Serves the nodes that execute FT.* commands.
+        skein.index|put name id definition: Only nodes send this.
+        skein.index|drop name id: Only nodes send this.
+        skein.index|alias alias id target: Only nodes send this.
+        skein.index|adopt update: Only nodes send this.
+        skein.index|delete id key: Deletes a key if the index with this id covers it.
         skein.retain prefix milliseconds bytes: Only nodes send this.
         skein.scopes: Tells for each directive whether it is set for the cluster, for a node, or at a restart.
         skein.snapshot: Gives skein backup access to snapshots.

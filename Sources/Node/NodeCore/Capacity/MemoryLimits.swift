@@ -111,6 +111,12 @@ public struct MemoryLimits {
         return max(freeBytes / 6, smallestProcessBytes / 64, 4 << 20)
     }
 
+    /// Whether secondary indexes may grow. They may go a little beyond what writes may, so that they can catch up with those.
+    public var hasSpaceForIndexes: Bool {
+        own.processBytes == 0
+            || keyBytes < Self.capacity(ofProcess: own.processBytes) + own.processBytes / 32
+    }
+
     /// The upper bound for `raft-log-cache`, in bytes.
     public var logCacheBytes: Int { own.processBytes > 0 ? own.processBytes / 16 : .max }
 

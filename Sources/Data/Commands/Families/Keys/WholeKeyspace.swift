@@ -136,6 +136,7 @@ enum WholeKeyspace {
         guard isFlush(&context, request) else { return }
         context.noteFlush(of: nil)
         context.keyspace.removeAll()
+        context.dropIndexes()
         context.noteChangeOfAll("flush", in: nil)
         for database in 0..<Keyspace.databaseCount {
             context.watched?.noteFlush(of: database, isSpeculative: context.keyspace.isSpeculating)
@@ -147,6 +148,7 @@ enum WholeKeyspace {
         guard isFlush(&context, request) else { return }
         context.noteFlush(of: context.database)
         context.keyspace.removeAll(in: context.database)
+        if context.database == 0 { context.dropIndexes() }
         context.noteChangeOfAll("flush", in: context.database)
         context.watched?.noteFlush(
             of: context.database, isSpeculative: context.keyspace.isSpeculating)

@@ -23,7 +23,8 @@ enum InfoReport {
     /// All sections, in the order of the reply.
     private static let all = [
         "server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules",
-        "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "storage", "once",
+        "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "storage", "search",
+        "once",
         "etcd", "archive", "standby", "regions", "raft", "histograms",
     ]
     /// Sections that INFO without arguments omits.
@@ -59,6 +60,7 @@ enum InfoReport {
                 case "latencystats": latencies(engine)
                 case "cluster": ["cluster_enabled:\(inClusterMode ? 1 : 0)"]
                 case "keyspace": keyspace(engine)
+                case "search": search(engine)
                 case "storage": storage(engine)
                 case "once": once(engine)
                 case "etcd": etcd(engine)

@@ -1,0 +1,35 @@
+internal import Commands
+internal import Search
+internal import Store
+
+extension Replica {
+    /// The number of secondary indexes in its catalog.
+    public var indexCount: Int { state.context.keyspace[IndexCatalog.self].entries.count }
+    /// The memory of its secondary indexes, in bytes.
+    public var indexBytes: Int { state.context.keyspace.derivedBytes }
+    /// Whether it could not serve queries now, because it is scanning its keys for an index.
+    public var isBuildingIndexes: Bool { state.context.indexer?.isBuilding ?? false }
+
+    /// Does this turn's work on the secondary indexes.
+    ///
+    /// - Parameters:
+    ///   - groups: the number of groups that share the turn.
+    ///   - mayGrow: whether the node has memory for more.
+    /// - Returns: whether the last segments of dropped indexes have just been freed.
+    public mutating func maintainIndexes(groups: Int, mayGrow: Bool) -> Bool {
+        guard state.context.indexer != nil || indexesCheckedAt != state.applied, hasState,
+            !isRunningScript
+        else { return false }
+        // Only leaders serve queries, and these replicas never become one.
+        guard !isWitness, !isReader, !state.isRetired else {
+            state.context.takeIndexer()
+            return false
+        }
+        indexesCheckedAt = state.applied
+        guard let indexer = state.context.indexerIfNeeded() else { return false }
+        let budget = max(Work.millisecond / 4, 4 * Work.millisecond / max(1, groups))
+        let hasFreed = indexer.maintain(state.context.keyspace, budget: budget, mayGrow: mayGrow)
+        if indexer.isUnused { state.context.takeIndexer() }
+        return hasFreed
+    }
+}

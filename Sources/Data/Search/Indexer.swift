@@ -1,0 +1,214 @@
+internal import Bytes
+public import Cluster
+public import Store
+
+/// One replica's indexes. They are derived from its keys and its `IndexCatalog`: no part of the log, of snapshots or of the
+/// state hash, and no write depends on them.
+///
+/// The keyspace reports changed keys to `changes`. `maintain` reads them again at the end of each turn, and scans the
+/// keyspace for indexes that are new. A query (`serve`) uses an index only when nothing is left to read, so it sees every
+/// applied write.
+public final class Indexer {
+    /// Ascending by id.
+    private(set) var indexes: [Index] = []
+    private let changes = ChangedKeyLog()
+    /// The positions that the indexes cover.
+    private var range: Range<UInt64> = 0..<0
+    /// Segments of dropped indexes, which are freed a few at a time.
+    private var garbage: [Segment] = []
+    private var (garbageBytes, freedBytes) = (0, 0)
+    /// The index that goes first in the next turn, so that none starves.
+    private var turn = 0
+    /// False while the node has no memory for more.
+    private(set) var mayGrow = true
+    var uploads = Uploads()
+    /// The work that queries may still do in this turn.
+    var allowance = Work.millisecond
+    /// Whether the next query may end with `Served.needsValues`. If not, it loads cold values by blocking.
+    public var mayAwaitValues = false
+    /// Set when a query has ended so.
+    public var awaitsValues = false
+
+    public init() {}
+
+    /// Whether the next query may run in this turn.
+    public var mayServe: Bool { allowance > 0 }
+    /// Whether some index cannot serve queries until it has scanned the keyspace.
+    public var isBuilding: Bool { indexes.contains(where: \.isBuilding) }
+    /// Whether `maintain` has nothing to do or to wait for.
+    public var isIdle: Bool { changes.isEmpty && garbage.isEmpty && indexes.allSatisfy(\.isReady) }
+    /// Whether `maintain` could do something now.
+    public var hasWork: Bool {
+        !changes.isEmpty || !garbage.isEmpty
+            || mayGrow && indexes.contains { !$0.isReady && !$0.awaitsValues }
+    }
+    /// Whether it has neither indexes nor garbage.
+    public var isUnused: Bool { indexes.isEmpty && garbage.isEmpty }
+
+    public var heapBytes: Int {
+        indexes.reduce(garbageBytes + uploads.byteCount) { $0 + $1.heapBytes }
+    }
+
+    /// Does a slice of work, and renews the allowance of queries. Call it once per turn, outside speculative executions.
+    ///
+    /// - Parameters:
+    ///   - budget: in units of `Work`. Queries get half as much.
+    ///   - mayGrow: whether the node has memory for more documents.
+    /// - Returns: whether it has freed the last of more than a megabyte of dropped segments.
+    public func maintain(_ keyspace: borrowing Keyspace, budget: Int, mayGrow: Bool) -> Bool {
+        self.mayGrow = mayGrow
+        allowance = budget / 2
+        follow(keyspace)
+        var work = Work(budget: budget)
+        if let segment = garbage.popLast() {
+            garbageBytes -= segment.heapBytes
+            freedBytes += segment.heapBytes
+            work.spend(segment.heapBytes / 16)
+        }
+        turn += 1
+        for offset in indexes.indices {
+            let index = indexes[(turn + offset) % indexes.count]
+            index.readPending(from: keyspace, mayGrow: mayGrow, &work)
+        }
+        // Half of the budget, but at least one step, or a steady stream of writes would keep an index from being built.
+        work = Work(budget: max(1, budget / 2 - work.spent))
+        let building = indexes.filter(\.isBuilding)
+        if !building.isEmpty { build(building[turn % building.count], keyspace, &work) }
+        keyspace.derivedBytes = heapBytes
+        return garbage.isEmpty && exchange(&freedBytes, with: 0) > 1 << 20
+    }
+
+    /// Catches up with the catalog and the slots, and hands the changed keys to their indexes.
+    func follow(_ keyspace: borrowing Keyspace) {
+        invariant(!keyspace.isSpeculating, "changes are indexed that will be rolled back")
+        let entries = keyspace[IndexCatalog.self].entries
+        let positions = keyspace.ranges.first?.positions ?? 0..<0
+        if positions != range || !entries.elementsEqual(indexes, by: { $0.id == $1.id }) {
+            range = positions
+            arrange(by: entries, seed: keyspace.order)
+        }
+        keyspace.changedKeys = indexes.isEmpty ? nil : changes
+        distributeChanges()
+    }
+
+    private func arrange(by entries: [IndexCatalog.Entry], seed: SipHash) {
+        var old = Dictionary(uniqueKeysWithValues: indexes.map { ($0.id, $0) })
+        indexes = entries.map {
+            old.removeValue(forKey: $0.id) ?? Index(id: $0.id, $0.definition, seed: seed)
+        }
+        for index in old.values.sorted(by: { $0.id < $1.id }) { discardSegments(of: index) }
+        for index in indexes
+        where index.segments.first?.range.lowerBound != range.lowerBound
+            || index.segments.last?.range.upperBound != range.upperBound
+        {
+            index.setSegments(index.segments, covering: range)
+        }
+        observeIndexedKeys()
+    }
+
+    private func observeIndexedKeys() {
+        changes.observe(
+            prefixes: indexes.flatMap(\.definition.prefixes), kinds: indexes.map(\.definition.kind))
+    }
+
+    private func distributeChanges() {
+        guard !changes.isEmpty else { return }
+        let isComplete = changes.drain { key, position in
+            for index in indexes where index.definition.covers(key) {
+                index.pending.add(key, position: position)
+            }
+        }
+        for index in indexes
+        where !isComplete || index.pending.heapBytes > SearchLimits.pendingBytesMax {
+            discardSegments(of: index)
+            index.pending = PendingKeys()
+            index.setSegments([], covering: range)
+        }
+    }
+
+    private func discardSegments(of index: Index) {
+        garbage += index.segments
+        garbageBytes += index.segmentBytes
+    }
+
+    /// Scans the keyspace for an index, and for all others that have come equally far.
+    func build(_ index: Index, _ keyspace: borrowing Keyspace, _ work: inout Work) {
+        while mayGrow, index.isBuilding, index.pending.count < 128, !work.isExhausted {
+            guard let start = index.nextScan(&work) else { continue }
+            var together = [index]
+            for other in indexes
+            where other !== index && other.pending.count < 128 && other.nextScan(&work) == start {
+                together.append(other)
+            }
+            let next = keyspace.scan(from: ScanCursor(raw: start), in: 0, atLeast: 64) { handle in
+                work.spend(60 + 10 * together.count)
+                let (key, kind) = (keyspace.key(of: handle), keyspace.kind(of: handle))
+                for each in together
+                where each.definition.kind == kind && each.definition.covers(key) {
+                    each.pending.add(key, position: keyspace.position(of: handle))
+                }
+            }
+            for each in together {
+                each.noteScan(from: start, to: next == .start ? .max : next.raw)
+                each.readPending(from: keyspace, mayGrow: true, &work)
+            }
+            if index.awaitsValues { return }
+        }
+    }
+
+    // MARK: Splits and merges
+
+    /// Returns the indexes of a keyspace that was split off at `slot`. O(segments).
+    public func split(at slot: HashSlot, for keyspace: borrowing Keyspace) -> Indexer {
+        distributeChanges()
+        let border = min(
+            max(ScanCursor(slot: Int(slot.raw)).raw, range.lowerBound), range.upperBound)
+        let upper = Indexer()
+        upper.range = border..<range.upperBound
+        range = range.lowerBound..<border
+        for index in indexes {
+            let twin = Index(id: index.id, index.definition, seed: keyspace.order)
+            twin.pending = index.pending
+            twin.setSegments(
+                index.segments.compactMap { $0.part(in: upper.range) }, covering: upper.range)
+            index.setSegments(index.segments.compactMap { $0.part(in: range) }, covering: range)
+            upper.indexes.append(twin)
+        }
+        upper.observeIndexedKeys()
+        keyspace.changedKeys = upper.changes
+        return upper
+    }
+
+    /// Returns the indexes of a keyspace that was merged from those of `parents`, in the order of their slots.
+    public static func joining(_ parents: [Indexer], for keyspace: borrowing Keyspace) -> Indexer {
+        let joined = Indexer()
+        for parent in parents { parent.distributeChanges() }
+        joined.follow(keyspace)
+        for index in joined.indexes {
+            let parts = parents.compactMap { $0.indexes.first { $0.id == index.id } }
+            index.setSegments(parts.flatMap(\.segments), covering: joined.range)
+            for part in parts { index.pending.add(all: part.pending) }
+        }
+        return joined
+    }
+
+    /// Compares the indexes with the keys, if they are up to date. O(keys).
+    public func checkInvariants(against keyspace: borrowing Keyspace) {
+        guard changes.isEmpty, range == keyspace.ranges.first?.positions else { return }
+        for index in indexes { index.checkInvariants(against: keyspace) }
+    }
+}
+
+extension Segment {
+    /// The segment narrowed to its positions within `bounds`; nil if there are none. It shares its arrays.
+    fileprivate func part(in bounds: Range<UInt64>) -> Segment? {
+        guard range.overlaps(bounds) else { return nil }
+        var part = self
+        part.range = range.clamped(to: bounds)
+        if part.range != range { part.isShared = true }
+        part.unscanned = unscanned.flatMap {
+            $0 < part.range.upperBound ? max($0, part.range.lowerBound) : nil
+        }
+        return part
+    }
+}

@@ -1,0 +1,88 @@
+/// A parsed query.
+indirect enum Clause {
+    /// `*`
+    case all
+    case nothing
+    /// A position in `Plan.leaves`.
+    case text(Int)
+    /// Tags, or the mark of a missing field: one of them must be there.
+    case terms([TermPattern])
+    /// Both bounds are included.
+    case range(attribute: Int, low: Double, high: Double)
+    case circle(attribute: Int, center: Place, metres: Double)
+    case near(VectorQuery, radius: Double)
+    /// Cheap clauses come first.
+    case and([Clause], Proximity?)
+    case or([Clause])
+    case not(Clause)
+    /// `~`: matches every document, and adds to the score of those that match the clause.
+    case optional(Clause)
+    case weighted(Clause, Double)
+
+    /// The conjunction of some clauses; nil for none.
+    ///
+    /// - Parameter slop: how many other words may lie between theirs; nil for any number.
+    static func conjunction(_ clauses: [Clause], slop: Int?, isInOrder: Bool) -> Clause? {
+        guard clauses.count > 1 else { return clauses.first }
+        let words = clauses.compactMap(\.leavesOfOneWord)
+        let proximity =
+            words.count > 1 && (slop != nil || isInOrder)
+            ? Proximity(words: words, slop: slop ?? .max, isInOrder: isInOrder) : nil
+        return .and(clauses.sorted { $0.cost < $1.cost }, proximity)
+    }
+
+    /// If the clause stands for one word of a document, the leaves that it may match.
+    private var leavesOfOneWord: [Int]? {
+        switch self {
+        case .text(let leaf): return [leaf]
+        case .weighted(let clause, _): return clause.leavesOfOneWord
+        case .or(let clauses):
+            let leaves = clauses.compactMap(\.leavesOfOneWord)
+            return leaves.count == clauses.count ? leaves.flatMap { $0 } : nil
+        default: return nil
+        }
+    }
+
+    /// All words cost the same, so that they keep their order.
+    private var cost: Int {
+        switch self {
+        case .nothing, .terms: 0
+        case .text, .or, .and: 1
+        case .range, .circle: 2
+        case .all, .not, .optional: 3
+        case .near: 4
+        case .weighted(let clause, _): clause.cost
+        }
+    }
+}
+
+/// A word, a stem or a pattern in some TEXT fields. Each has its own part in a score.
+struct TextLeaf {
+    /// Nil matches nothing.
+    let pattern: TermPattern?
+    /// By attribute; nil for all.
+    let attributes: [Bool]?
+
+    @inline(__always)
+    func includes(_ attribute: Int) -> Bool { attributes?[attribute] ?? true }
+}
+
+/// A vector to compare with those of a field.
+struct VectorQuery {
+    let attribute: Int
+    let space: VectorSpace
+    /// In its stored form.
+    let vector: [UInt8]
+
+    /// Nil if the document has no vector.
+    func distance(to document: Int, in segment: borrowing Segment) -> Double? {
+        guard document < segment.columns[attribute].vectors.count else { return nil }
+        let stored = segment.columns[attribute].vectors[document]
+        return stored.isEmpty ? nil : space.distance(from: vector.span, toNearestOf: stored.span)
+    }
+
+    /// The work of comparing it with so many documents of a segment.
+    func work(for count: Int, in segment: borrowing Segment) -> Int {
+        count * (30 + max(vector.count, segment.vectorBytes / max(1, segment.liveCount)) / 6)
+    }
+}

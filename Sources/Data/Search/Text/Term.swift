@@ -1,0 +1,79 @@
+internal import Bytes
+
+/// What kind of text a term is. A term in a `TermTable` is the `header` of its space, followed by the text.
+enum TermSpace {
+    /// A word of any TEXT field.
+    case word
+    /// The stem of such a word, if that differs.
+    case stem
+    case tag(attribute: Int)
+    /// Has no text: the document lacks the field.
+    case missing(attribute: Int)
+    /// The value by which a SORTABLE text or tag is sorted.
+    case sortKey
+
+    static let headerBytes = 2
+
+    /// Attribute numbers take ten bits.
+    var header: UInt16 {
+        switch self {
+        case .word: 0
+        case .stem: 1
+        case .sortKey: 2
+        case .tag(let attribute): 1 << 10 | UInt16(attribute)
+        case .missing(let attribute): 2 << 10 | UInt16(attribute)
+        }
+    }
+
+    /// Empties `term`, and begins a term of this space in it.
+    @inline(__always)
+    func begin(_ term: inout ByteBuffer) {
+        term.truncate(to: 0)
+        term.append(littleEndian: header)
+    }
+}
+
+/// The terms that a clause of a query asks for.
+struct TermPattern {
+    enum Kind { case exact, prefix, suffix, infix }
+
+    let kind: Kind
+    /// With the header.
+    let bytes: [UInt8]
+    let hash: UInt64
+
+    init(_ kind: Kind = .exact, _ text: [UInt8], in space: TermSpace, _ seed: SipHash) {
+        let bytes = [UInt8(space.header & 0xff), UInt8(space.header >> 8)] + text
+        self.kind = kind
+        self.bytes = bytes
+        hash = seed.hash(bytes.span)
+    }
+
+    /// Calls `body` with each matching term. Unless the pattern is exact, this scans the table.
+    func forEachMatch(in terms: borrowing TermTable, _ work: inout Work, _ body: (Int) -> Void)
+        throws(SearchError)
+    {
+        guard kind != .exact else {
+            try work.charge(60)
+            if let term = terms.find(bytes.span, hash: hash) { body(term) }
+            return
+        }
+        try work.charge(8 * terms.count + terms.textBytes)
+        let wanted = bytes.span
+        let part = wanted.extracting(droppingFirst: TermSpace.headerBytes)
+        for number in 0..<terms.count {
+            let term = terms[number]
+            guard term.count >= wanted.count, term[0] == wanted[0], term[1] == wanted[1] else {
+                continue
+            }
+            let text = term.extracting(droppingFirst: TermSpace.headerBytes)
+            let isMatch =
+                switch kind {
+                case .prefix, .exact: text.begins(with: part)
+                case .suffix: text.extracting(last: part.count).hasSameBytes(as: part)
+                case .infix: text.contains(bytes: part)
+                }
+            if isMatch { body(number) }
+        }
+    }
+}

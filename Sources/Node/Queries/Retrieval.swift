@@ -1,0 +1,155 @@
+internal import Search
+
+/// Gets the rows of a selection from the groups, in up to three rounds:
+///
+/// 1. the statistics, if scores need them;
+/// 2. the best rows of each slice, or all matches if the selection has no count;
+/// 3. the content of the rows that are on the page, which the groups match and rank again.
+///
+/// If a document has lost its place between 2 and 3, round 2 is repeated with content. So each row is of one moment.
+struct Retrieval {
+    private enum Phase { case start, counting, ranking, ordering, fetching, done }
+
+    /// The most rows whose content is requested before it is known which of them are on the page.
+    private static let eagerRowsMax = 100
+    /// The rows that are put in order in one slice of work.
+    private static let rowsPerSlice = 1000
+
+    private let index: UInt64
+    private var selection: Selection
+    private let plan: Plan
+    private let offset: Int
+    private var phase = Phase.start
+    private var isContentRequired = false
+    /// The rows by `Row.rank`, and for KNN with `SORTBY` then by their sort keys.
+    private var best: BestRows?
+    private var resorted: BestRows?
+    /// The place in `rows` of each key whose content is awaited.
+    private var awaited: [[UInt8]: Int] = [:]
+    /// The number of matches, or of the nearest rows.
+    private(set) var total = 0
+    /// Once it is done, the page in order. Without a count, the matches that have not been taken.
+    private var rows: [Row] = []
+    private var rowBytes = 0
+
+    /// - Parameter offset: where the page begins. It ends at the selection's count.
+    init(_ selection: Selection, _ entry: IndexCatalog.Entry, offset: Int = 0) throws(SearchError) {
+        index = entry.id
+        self.selection = selection
+        self.offset = offset
+        plan = try Plan(selection, entry.definition)
+    }
+
+    var byteCount: Int { rowBytes + (best?.byteCount ?? 0) + (resorted?.byteCount ?? 0) }
+    private var isStreaming: Bool { plan.bestCount == nil }
+    private var wantsContent: Bool { selection.loadsAll || !selection.loads.isEmpty }
+
+    /// The rows that are final.
+    mutating func takeRows() -> [Row] {
+        guard isStreaming || phase == .done else { return [] }
+        rowBytes = 0
+        return exchange(&rows, with: [])
+    }
+
+    mutating func take(_ slice: SliceReply) {
+        switch phase {
+        case .counting: selection.statistics.add(slice.statistics)
+        case .ranking:
+            total &+= slice.total
+            if isStreaming { rows += slice.rows }
+            for row in slice.rows { best?.insert(row) }
+        case .fetching:
+            for row in slice.rows {
+                guard let at = awaited[row.key], row.rank == rows[at].rank,
+                    row.sortKey == rows[at].sortKey
+                else { continue }
+                awaited[row.key] = nil
+                rowBytes += row.byteCount - exchange(&rows[at], with: row).byteCount
+            }
+        case .start, .ordering, .done: break
+        }
+    }
+
+    /// Nil when it is done.
+    ///
+    /// - Parameter isCheapToLoad: there is one group, and all values are in memory.
+    mutating func next(isRoundOver: Bool, isCheapToLoad: Bool) -> JobStep? {
+        guard isRoundOver else { return .proceed }
+        switch phase {
+        case .start where plan.needsStatistics:
+            phase = .counting
+            return .begin(Round(.statistics, of: index, selection))
+        case .start, .counting: return rank(isCheapToLoad: isCheapToLoad)
+        case .ranking:
+            if plan.nearestCount != nil { total = best?.count ?? 0 }
+            phase = .ordering
+            fallthrough
+        case .ordering: return order() ? fetch() : .yield
+        case .fetching where !awaited.isEmpty:
+            isContentRequired = true
+            return rank(isCheapToLoad: false)
+        case .fetching, .done:
+            phase = .done
+            return nil
+        }
+    }
+
+    private mutating func rank(isCheapToLoad: Bool) -> JobStep {
+        phase = .ranking
+        (total, rowBytes) = (0, 0)
+        rows = []
+        awaited = [:]
+        best = plan.bestCount.map { BestRows(capacity: $0, isDescending: plan.isDescending) }
+        if plan.nearestCount != nil, selection.sortBy != nil {
+            resorted = BestRows(
+                capacity: selection.count ?? .max, isDescending: selection.isDescending)
+        }
+        let isEager = isCheapToLoad && offset == 0 && plan.bestCount ?? .max <= Self.eagerRowsMax
+        let hasContent = wantsContent && (isStreaming || isContentRequired || isEager)
+        var round = Round(
+            hasContent ? .rowsWithContent : .rows, of: index, selection, isStreaming: isStreaming)
+        round.isContentOptional = isEager
+        return .begin(round)
+    }
+
+    /// Moves some rows to the page, from its end. Returns whether it is complete.
+    private mutating func order() -> Bool {
+        guard !isStreaming else { return true }
+        for _ in 0..<Self.rowsPerSlice {
+            if resorted != nil, let row = best?.popLast() {
+                resorted?.insert(row.withRanksSwapped)
+                continue
+            }
+            let place = resorted?.count ?? best?.count ?? 0
+            guard place > offset, let row = resorted?.popLast()?.withRanksSwapped ?? best?.popLast()
+            else {
+                rows.reverse()
+                (best, resorted) = (nil, nil)
+                return true
+            }
+            guard place <= selection.count ?? .max else { continue }
+            rows.append(row)
+            rowBytes += row.byteCount
+        }
+        return false
+    }
+
+    private mutating func fetch() -> JobStep? {
+        for (at, row) in rows.enumerated() where wantsContent && row.content == nil {
+            awaited[row.key] = at
+        }
+        phase = awaited.isEmpty ? .done : .fetching
+        guard phase == .fetching else { return nil }
+        var round = Round(.rowsWithContent, of: index, selection)
+        round.positions = Set(awaited.values.map { rows[$0].position }).sorted()
+        return .begin(round)
+    }
+}
+
+extension Row {
+    fileprivate var withRanksSwapped: Row {
+        var row = self
+        (row.rank, row.sortKey) = (sortKey, rank)
+        return row
+    }
+}

@@ -1,0 +1,113 @@
+internal import Cluster
+internal import NodeCore
+internal import RESP
+internal import Search
+internal import Tiering
+
+/// `FT.SEARCH`
+final class SearchJob: Job {
+    let entry: IndexCatalog.Entry?
+    private let request: SearchRequest
+    private var retrieval: Retrieval
+
+    init(_ arguments: ArraySlice<[UInt8]>, _ entry: IndexCatalog.Entry) throws(SearchError) {
+        self.entry = entry
+        request = try SearchRequest(arguments, entry.definition)
+        retrieval = try Retrieval(request.selection, entry, offset: request.offset)
+    }
+
+    var timeout: Int64 { request.timeout }
+    var byteCount: Int { retrieval.byteCount }
+
+    func take(_ slice: SliceReply) { retrieval.take(slice) }
+
+    func next(isRoundOver: Bool, _ context: borrowing NodeContext) -> JobStep {
+        if let step = retrieval.next(isRoundOver: isRoundOver, isCheapToLoad: context.isCheapToLoad)
+        {
+            return step
+        }
+        let (rows, total) = (retrieval.takeRows(), retrieval.total)
+        return .reply { [request] in request.write(rows, total: total, to: &$0) }
+    }
+}
+
+extension NodeContext {
+    /// See `Retrieval.next`.
+    var isCheapToLoad: Bool { map?.groups.count == 1 && tier == nil }
+}
+
+extension SearchRequest {
+    fileprivate func write(_ rows: [Row], total: Int, to reply: inout ReplyWriter) {
+        let parts =
+            1 + [selection.wantsScores, withPayloads, withSortKeys, hasContent].count { $0 }
+        var rest = rows[...]
+        reply.results(count: rows.count, total: total, parts: parts) { reply in
+            let row = rest.removeFirst()
+            reply.label("id")
+            reply.bulk(row.key.span)
+            if selection.wantsScores {
+                reply.label("score")
+                reply.double(row.score)
+            }
+            if withPayloads {
+                reply.label("payload")
+                reply.null()
+            }
+            if withSortKeys {
+                reply.label("sortkey")
+                writeSortKey(of: row, to: &reply)
+            }
+            if hasContent {
+                reply.label("extra_attributes")
+                (row.content ?? Row.Content()).write(naming: names, to: &reply)
+            }
+        }
+    }
+
+    private func writeSortKey(of row: Row, to reply: inout ReplyWriter) {
+        let key = row.sortKey.isNull ? row.rank : row.sortKey
+        guard selection.sortBy != nil, let text = key.text else { return reply.null() }
+        let marked = if case .text = key { "$".utf8 + text } else { "#".utf8 + text }
+        reply.bulk(marked.span)
+    }
+}
+
+extension ReplyWriter {
+    /// Writes the reply to `FT.SEARCH` or `FT.AGGREGATE`.
+    ///
+    /// - Parameters:
+    ///   - parts: the values of each row.
+    ///   - writeRow: writes them, each behind its `label`.
+    mutating func results(
+        count: Int, total: Int, parts: Int, _ writeRow: (inout ReplyWriter) -> Void
+    ) {
+        guard version == .three else {
+            array(1 + count * parts)
+            integer(Int64(total))
+            for _ in 0..<count { writeRow(&self) }
+            return
+        }
+        map(5)
+        simple("attributes")
+        emptyArray()
+        simple("format")
+        simple("STRING")
+        simple("results")
+        array(count)
+        for _ in 0..<count {
+            map(parts + 1)
+            writeRow(&self)
+            simple("values")
+            emptyArray()
+        }
+        simple("total_results")
+        integer(Int64(total))
+        simple("warning")
+        emptyArray()
+    }
+
+    /// The name of a row's value, which only RESP3 has.
+    mutating func label(_ name: StaticString) {
+        if version == .three { simple(name) }
+    }
+}
