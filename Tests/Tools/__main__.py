@@ -59,6 +59,7 @@ SUBCOMMANDS = {
     "regions": ("regions.main:main", "clusters over regions whose links are slow, lossy or cut"),
     "resizing": ("resizing.main:main", "clusters that grow, shrink and merge groups under load and kills; their backups and recovery"),
     "s3": ("s3:main", "the S3 client against MinIO: conditional writes, faults, credentials and TLS"),
+    "search": ("search.main:main", "secondary indexes: client libraries and their tests, a model, faults, hostile input and costs"),
     "security": ("security.main:main", "attacks on all ports; TLS, users, tokens and encrypted files"),
     "security --fuzz": ("security.fuzzing:main", "random tokens, headers, paths and bodies for the HTTP gateway, without a login"),
     "tiering": ("tiering:main", "nodes with more data than memory: snapshots, damage, full disks and a change of engine"),

@@ -2,7 +2,7 @@
 
 from ..resp import call, info, is_error, table
 from ..trials import same, trial, wait
-from .support import compare_replicas
+from .support import compare_replicas, restart
 from .workload import SIZES, Workload
 
 
@@ -18,12 +18,6 @@ def reshape(cluster, command, count):
     numbers = [group["number"] for group in sorted(table(cluster.base, "SKEIN.GROUPS"), key=lambda group: int(group["first-slot"]))]
     wait(lambda: not is_error(call(cluster.base, command, *(numbers[:1] if count > len(numbers) else numbers[-2:]))), command + " is accepted")
     wait(lambda: [group["state"] for group in table(cluster.base, "SKEIN.GROUPS")] == ["settled"] * count, "the groups are settled", 60)
-
-
-def restart(cluster, *some):
-    for node in some:
-        cluster.kill(node)
-    cluster.start()
 
 
 def run_workload(site, cluster, seed, count):

@@ -1,12 +1,11 @@
 """What documents cost: an edit of a large one against a small one, and throughput and memory against strings."""
 
-import glob
-import pathlib
 import random
 import statistics
 
 from ..migration.module_formats import text
 from ..trials import run, same, trial, wait
+from .support import microseconds
 
 
 def record(number):
@@ -20,11 +19,6 @@ SHAPES = {  # of about 1 KB
     "digits": text([number % 10 for number in range(512)]),
     "decimals": text([number % 10 + 0.1 for number in range(256)]),
 }
-
-
-def microseconds(pid, thread="*"):
-    """Processor time, which other processes disturb less than they do the clock."""
-    return sum(int(pathlib.Path(path).read_text().split()[0]) for path in glob.glob("/proc/%d/task/%s/schedstat" % (pid, thread))) / 1000
 
 
 @trial

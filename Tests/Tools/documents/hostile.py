@@ -7,7 +7,7 @@ import time
 from ..migration.module_formats import bloom_filter, document, module_value, text
 from ..migration.support import Error
 from ..trials import same, trial, wait
-from .support import compare_replicas
+from .support import compare_replicas, elections
 
 EXPLOSIVE = "$" + "..*" * 12 + ".missing"
 DOCUMENTS = {
@@ -112,10 +112,6 @@ def payloads():
         values += [whole[:end] for end in range(0, len(whole), 3)]
     for value in values:
         yield "Bad data format", "RESTORE", "small", 0, payload(value), "REPLACE"
-
-
-def elections(cluster):
-    return {line for line in cluster.log() if "role=candidate" in line}
 
 
 @trial

@@ -1,6 +1,8 @@
-"""What the trials share: their options, and the comparison of replicas."""
+"""What the trials share: their options, observations of nodes, and the comparison of replicas."""
 
 import collections
+import glob
+import pathlib
 import re
 
 from ..migration import support
@@ -15,6 +17,21 @@ class Site(support.Site):
 
     def size(self, short, long):
         return long if self.is_long else short
+
+
+def restart(cluster, *some):
+    for node in some:
+        cluster.kill(node)
+    cluster.start()
+
+
+def elections(cluster):
+    return {line for line in cluster.log() if "role=candidate" in line}
+
+
+def microseconds(pid, thread="*"):
+    """Processor time, which other processes disturb less than they do the clock."""
+    return sum(int(pathlib.Path(path).read_text().split()[0]) for path in glob.glob("/proc/%d/task/%s/schedstat" % (pid, thread))) / 1000
 
 
 def compare_replicas(site, cluster):

@@ -1,0 +1,12 @@
+# What `scripts/test search` needs. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
+need_programs skein
+need_redis_cli
+need_pypi search-llama-index --no-compile --no-deps --requirement "$root/Tests/Tools/search/llama-index.txt"
+need_pypi search --no-compile --no-deps --requirement "$root/Tests/Tools/search/requirements.txt"
+# Only the source distributions have the tests. pip reads their metadata with hatchling.
+for source in redis-8.2.1 redis_om-1.2.0; do
+    [ ! -f "$place/$source/PKG-INFO" ] || continue
+    "$place/bin/pip" download --quiet --disable-pip-version-check --no-deps --no-binary :all: --no-build-isolation \
+        --dest "$place" "${source%-*}==${source#*-}"
+    tar -xzf "$place/$source.tar.gz" -C "$place"
+done

@@ -1,0 +1,29 @@
+"""Runs the examples of docs/search-libraries.md, each in a process of its own, through a follower of three nodes."""
+
+import pathlib
+import re
+import sys
+
+from .. import ROOT
+from ..trials import run, same
+from .support import follower_url, three_nodes, with_groups
+
+LIBRARIES = ["redis-py", "redis-om", "RedisVL", "LangGraph", "LangChain", "LlamaIndex", "mem0"]
+
+
+@with_groups
+def examples(site, groups):
+    url, failures = follower_url(three_nodes(site, groups)), []
+    page = pathlib.Path(ROOT, "docs/search-libraries.md").read_text().replace("redis://localhost:6379", url)
+    sections = {section.split("\n")[0]: re.findall(r"```python\n(.*?)```", section, re.S) for section in page.split("\n## ")[1:]}
+    same([title for title in sections if sections[title]], LIBRARIES)
+    for title in LIBRARIES:
+        python = sys.prefix + "-llama-index/bin/python" if title == "LlamaIndex" else sys.executable
+        script = pathlib.Path(site.path("example.py"))
+        script.write_text("\n".join(sections[title]))
+        try:
+            run(python, script, env={"MEM0_TELEMETRY": "False", "MEM0_DIR": site.dir})
+        except AssertionError as failure:
+            failures.append("%s: %s" % (title, str(failure)[-2500:]))
+    assert not failures, "\n".join(failures)
+    return ", ".join(LIBRARIES)

@@ -1,0 +1,152 @@
+"""Definitions through restarts, failovers, backups and flushes; queries in transactions and scripts, with tiering and with eviction."""
+
+import json
+import pathlib
+
+from ..documents.support import restart
+from ..resp import info
+from ..trials import TOOL, run, same, wait
+from .support import found, index_memory, pairs, refused, three_nodes, when_ready, with_groups, write_all
+
+COUNT = 300
+
+
+def keys(prefix, numbers):
+    return sorted("%s:%d" % (prefix, n) for n in numbers)
+
+
+def populate(client):
+    """One index is older than its documents, and the other newer."""
+    same(client("FT.CREATE hashes PREFIX 1 h: STOPWORDS 1 item SCHEMA n NUMERIC SORTABLE words TEXT WEIGHT 2"), "OK")
+    write_all(client, [["HSET", "h:%d" % n, "n", n, "words", "the item running", "parity", n % 2] for n in range(COUNT)])
+    write_all(client, [["JSON.SET", "j:%d" % n, "$", json.dumps({"tags": ["all", "t%d" % (n % 3)]})] for n in range(COUNT)])
+    for line in "FT.CREATE documents ON JSON PREFIX 1 j: SCHEMA $.tags[*] AS tag TAG", "FT.ALTER hashes SCHEMA ADD parity TAG", "FT.ALIASADD alias hashes":
+        same(client(line), "OK", line)
+
+
+def verify(client):
+    same(found(client, "alias", "the runs @parity:{1} @n:[100 +inf]"), keys("h", range(101, COUNT, 2)))
+    same(found(client, "documents", "@tag:{t0}"), keys("j", range(0, COUNT, 3)))
+    same(sorted(client("FT._LIST"), key=str), [b"documents", b"hashes"])
+    described = pairs(when_ready(client, "FT.INFO", "alias"))
+    same([described[b"index_name"], int(described[b"num_docs"]), len(described[b"attributes"])], [b"hashes", COUNT, 3])
+
+
+@with_groups
+def failover_restart_and_restore(site, groups):
+    cluster = three_nodes(site, groups)
+    client = site.client(cluster.base)
+    populate(client)
+    same(client("FT.CREATE dropped SCHEMA n NUMERIC"), "OK")
+    leader = cluster.leader()
+    cluster.kill(leader)
+    client = site.client(cluster.ports[leader % 3])
+    same(when_ready(client, "DBSIZE"), 2 * COUNT)
+    # The node that is down misses this.
+    same(when_ready(client, "FT.DROPINDEX", "dropped"), "OK")
+    verify(client)
+    cluster.start()
+    verify(site.client(cluster.ports[leader - 1]))
+    for saves in False, True:
+        for port in cluster.ports * saves:
+            wait(lambda: site.client(port)("SAVE") == "OK", "the snapshots are written")
+        restart(cluster, 1, 2, 3)
+        for port in cluster.ports:
+            verify(site.client(port))
+
+    run(TOOL, "backup", site.path("backups"), "-p", cluster.base)
+    restored = site.skein(1)
+    restored.control("wipe")
+    pathlib.Path(site.path("new.conf")).write_text("dir %s/node1\nport %d\n" % (restored.dir, restored.base))
+    run(TOOL, "restore", site.path("backups"), "--config", site.path("new.conf"), "--groups", 3)
+    restored.start()
+    verify(site.client(restored.base))
+
+
+@with_groups
+def flushes_and_drops(site, groups):
+    client, other, _ = map(site.client, three_nodes(site, groups).ports)
+    for flush in "FLUSHALL", "FLUSHDB", "FLUSHALL ASYNC":
+        populate(client)
+        same(client.many([["SELECT", 1], ["FLUSHDB"], ["SELECT", 0]]), ["OK"] * 3)
+        verify(other)
+        same(client(flush), "OK")
+        same(other("FT._LIST"), [], flush)
+        refused(other("FT.SEARCH alias *"), "Index not found")
+
+    populate(client)
+    refused(other("FT.CREATE hashes SCHEMA n NUMERIC"), "Index already exists")
+    same(client.many([["SET", "h:string", 1], ["HSET", "outside", "n", 1], ["FT.DROPINDEX", "documents"], ["FT.DROPINDEX", "hashes", "DD"]]), ["OK", 1, "OK", "OK"])
+    same(sorted(key.decode() for key in other("KEYS *")), ["h:string", *keys("j", range(COUNT)), "outside"])
+    for name in "hashes", "alias", "documents":
+        refused(other("FT.INFO", name), "Index not found")
+    # A new index of the same name inherits nothing.
+    same(client("FT.CREATE documents PREFIX 1 out SCHEMA n TAG"), "OK")
+    same(found(other, "documents"), ["outside"])
+
+
+@with_groups
+def transactions_and_scripts(site, groups):
+    client = site.client(three_nodes(site, groups).nodes()[0][1])
+
+    def transaction(*lines):
+        return client.many([line.split() for line in ("MULTI", *lines, "EXEC")])[-1]
+
+    same(transaction("FT.CREATE index SCHEMA n NUMERIC", "HSET a n 1", "HSET b n 2", "FT.SEARCH index * NOCONTENT"), ["OK", 1, 1, [2, b"a", b"b"]])
+    same(transaction("FT.SEARCH index * NOCONTENT", "DEL a", "HSET c n 3"), [[2, b"b", b"c"], 1, 1], "a query runs after the commands on keys")
+    error, written = transaction("FT.SEARCH missing *", "HSET d n 4")
+    refused(error, "Index not found")
+    same(written, 1)
+    same(client.many([["WATCH", "b"], ["HSET", "b", "n", 5]]), ["OK", 0])
+    same(transaction("FT.DROPINDEX index DD", "HSET b n 6"), None)
+    for line in "FT.SEARCH index *", "FT.AGGREGATE index *", "FT.INFO index", "FT.DROPINDEX index", "FT.CREATE new SCHEMA n TAG":
+        refused(client("EVAL", "return redis.call(unpack(ARGV))", 0, *line.split()), "not allowed from script")
+    same(found(client, "index"), ["b", "c", "d"])
+    # In a pipeline, each query sees the writes before it and none after it.
+    replies = client.many([words for n in range(100) for words in (["HSET", "p%d" % n, "n", 9], ["FT.SEARCH", "index", "@n:[9 9]", "LIMIT", 0, 0])])
+    same(replies[1::2], [[n + 1] for n in range(100)])
+
+
+@with_groups
+def tiering(site, groups):
+    cluster = three_nodes(site, groups, "storage-engine rocksdb", "debug-spill-everything yes")
+    client = site.client(cluster.base)
+    populate(client)
+    verify(client)
+    same(client("SAVE"), "OK")
+    restart(cluster, 1, 2, 3)
+    client = site.client(cluster.base)
+    verify(client)
+    same(client("FT.SEARCH hashes * SORTBY n DESC RETURN 1 words LIMIT 0 1"), [COUNT, b"h:%d" % (COUNT - 1), [b"words", b"the item running"]])
+    same(client("FT.AGGREGATE hashes * GROUPBY 1 @parity REDUCE COUNT 0 AS count SORTBY 1 @parity")[1:],
+         [[b"parity", b"%d" % n, b"count", b"%d" % (COUNT // 2)] for n in (0, 1)])
+    write_all(client, [["HSET", "h:%d" % n, "n", -1] if n % 2 else ["DEL", "h:%d" % n] for n in range(COUNT)])
+    same(found(client, "hashes", "running @n:[-1 -1]"), keys("h", range(1, COUNT, 2)))
+    same(found(client, "hashes", "@parity:{0} | @n:[0 +inf]"), [])
+    assert sum(int(info(port, "everything")["storage_loads"]) for port in cluster.ports) > 0, "nothing was cold"
+
+
+@with_groups
+def memory_limit_and_eviction(site, groups):
+    cluster = three_nodes(site, groups, "maxmemory 8mb")
+    client = site.client(cluster.base)
+    # 2 MB of text, whose 200,000 distinct terms do not fit into the rest.
+    documents = [["HSET", "h:%d" % n, "words", " ".join("w%dx%d" % (n, each) for each in range(200))] for n in range(1000)]
+    write_all(client, documents)
+    same(client("FT.CREATE index SCHEMA words TEXT"), "OK")
+    wait(lambda: "OOM" in str(client("SET", "probe", 1)), "the index counts towards maxmemory")
+    assert index_memory(client) > 2_000_000
+    same(client("FT.DROPINDEX index"), "OK")
+    wait(lambda: client("SET", "probe", 1) == "OK", "the index's memory has returned")
+
+    for port in cluster.ports:
+        same(site.client(port)("CONFIG SET maxmemory-policy allkeys-lru"), "OK")
+    same(client("FT.CREATE index SCHEMA words TEXT"), "OK")
+
+    def compare_after_eviction():
+        client("SET", "probe", 1)
+        before, indexed, after = set(client("KEYS h:*")), {key.encode() for key in found(client, "index")}, set(client("KEYS h:*"))
+        assert after <= indexed <= before
+        return before == after and len(after) < len(documents) and after
+
+    assert wait(compare_after_eviction, "documents are evicted")
