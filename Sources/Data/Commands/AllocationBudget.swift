@@ -64,8 +64,9 @@ public struct AllocationBudget: Sendable {
     fileprivate static let overshootError: StaticString =
         "OOM command not allowed when it needs more memory than 'maxmemory' can provide."
 
-    /// So much is harmless under any `maxmemory`, and scripts with `allow-oom` rely on it.
-    private static let overshootBytesMin = 1 << 20
+    /// `overshoot` does not refuse smaller allocations. The count never falls, so it would stop a script that keeps creating and
+    /// deleting a temporary key.
+    private static let overshootBytesMin = 4 << 20
 
     /// Lets consumers drain a queue when memory is full, although their scripts and deliveries add a little first.
     private static let reserveBytes = 512 << 10
@@ -92,7 +93,7 @@ public struct AllocationBudget: Sendable {
         let base = term == self.term ? count : 0
         return Ceilings(
             term: term, soft: base + max(0, soft), hard: base + max(0, hard + Self.reserveBytes),
-            overshoot: overshoot.map { base + max($0, Self.overshootBytesMin) } ?? .max)
+            overshoot: overshoot.map { base + max(0, $0) } ?? .max)
     }
 
     public mutating func beginEntry(with ceilings: Ceilings?) {
@@ -123,7 +124,9 @@ public struct AllocationBudget: Sendable {
         guard bytes <= available, growth == 0 || enforcement != .both || !isBeyondSoftCeiling else {
             return Self.error
         }
-        if let ceilings, enforcement != .none, growth > max(0, ceilings.overshoot - count) {
+        if let ceilings, enforcement != .none,
+            growth > max(Self.overshootBytesMin, ceilings.overshoot - count)
+        {
             return Self.overshootError
         }
         count += growth

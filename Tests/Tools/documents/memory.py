@@ -86,6 +86,13 @@ def sixteen_groups(site):
 
 
 @trial
+def temporary_keys(site):
+    """Together they exceed the limit, but never at once."""
+    _, client = start(site, 1, "maxmemory %d" % LIMIT)
+    same(client("EVAL", "for i = 1, 60 do redis.call('setrange', KEYS[1], 1e6, 'x') redis.call('del', KEYS[1]) end return 1", 1, "t"), 1)
+
+
+@trial
 def full_cache(site):
     for groups in 1, 16:
         _, client = start(site, 1, "initial-groups %d" % groups, "maxmemory %d" % LIMIT, "maxmemory-policy allkeys-lru")
