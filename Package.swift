@@ -308,7 +308,7 @@ let targets: [Target] = [
     program(
         "skein-admin", at: "Sources/Programs/skein",
         [
-            "ObjectStorage", "Replay", "Replication", "Tenants", "Tiering",
+            "ObjectStorage", "Replay", "Replication", "Search", "Tenants", "Tiering",
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
             "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", arguments,
@@ -345,6 +345,7 @@ let targets: [Target] = [
     tests("Unit/StoreTests", ["Store"], settings: optimized),
     tests("Unit/TieringTests", ["StorageEngines", "Simulator", "Commands"]),
     tests("Unit/DocumentsTests", ["Documents"]),
+    tests("Unit/SearchTests", ["Search"]),
     tests("Unit/CommandsTests", ["Bloom", "Commands", "Simulator"]),
     tests("Unit/AccessTests", ["Access"]),
     tests("Unit/ScriptingTests", ["Scripting", "Simulator"]),

@@ -161,11 +161,13 @@ public final class User: Sendable {
     }
 
     /// Whether one selector permits the command, and to read all keys with these prefixes, or also to change them.
-    public func permits(_ spec: CommandSpec, onKeysBeginningWith prefixes: [Word], writes: Bool)
-        -> Bool
-    {
-        rules.selectors.contains { selector in
-            (selector.commands[spec.id] || selector.firstArguments[spec.id] != nil)
+    public func permits(
+        _ spec: CommandSpec, firstArgument: Word, onKeysBeginningWith prefixes: [Word], writes: Bool
+    ) -> Bool {
+        let argument = firstArgument.map(asciiLowercase)
+        return rules.selectors.contains { selector in
+            (selector.commands[spec.id]
+                || selector.firstArguments[spec.id]?.contains(argument) == true)
                 && prefixes.allSatisfy { selector.permitsAll(beginningWith: $0, writes: writes) }
         }
     }

@@ -73,6 +73,7 @@ public struct AggregateRequest {
             cursor = CursorOptions()
             try cursor?.read(from: &words)
         case "LOAD":
+            for case .group in steps { throw SearchError("LOAD cannot follow GROUPBY") }
             if words.take("*") {
                 selection.loadsAll = true
             } else {

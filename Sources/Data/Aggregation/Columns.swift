@@ -53,6 +53,9 @@ struct Columns {
     @discardableResult
     mutating func load(_ source: [UInt8], as name: [UInt8]) throws(SearchError) -> Int {
         let column = try writing(name)
+        guard loads.count < SearchLimits.loadsMax else {
+            throw SearchError("A query can load at most \(SearchLimits.loadsMax) fields")
+        }
         loads.append((source, column))
         return column
     }

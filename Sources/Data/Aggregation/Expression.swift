@@ -51,7 +51,8 @@ indirect enum Expression {
                 return Value(first.isTrue)
             }
             let second = try right.evaluate(values, &work)
-            try work.charge((first.byteCount + second.byteCount) / 4)
+            // A text may have to be parsed as a number.
+            try work.charge(2 * (first.byteCount + second.byteCount))
             return try sign.apply(first, second)
         case .call(let function, let operands):
             var arguments: [Value] = []

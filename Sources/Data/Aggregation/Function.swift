@@ -70,18 +70,25 @@ enum Function: String {
             return .text(Array(text[Int(start)..<Int(end)]))
         case .format: return .text(try Self.format(text, others[...]))
         case .split:
-            let separators = Set(others.first?.text ?? [UInt8(ascii: ",")])
-            let stripped = Set(others.dropFirst().first?.text ?? [UInt8(ascii: " ")])
-            let parts = text.split(
-                maxSplits: Self.partsMax - 1, whereSeparator: separators.contains
-            )
-            .map {
-                Array(
-                    $0.drop(while: stripped.contains).reversed().drop(while: stripped.contains)
-                        .reversed())
-            }
-            return .list(parts.filter { !$0.isEmpty }.map(Value.text))
+            let separators = others.first?.text ?? [UInt8(ascii: ",")]
+            let stripped = others.dropFirst().first?.text ?? [UInt8(ascii: " ")]
+            return .list(Self.split(text, at: separators, stripping: stripped).map(Value.text))
         default: return .text(text)
+        }
+    }
+
+    private static func split(_ text: [UInt8], at separators: [UInt8], stripping stripped: [UInt8])
+        -> [[UInt8]]
+    {
+        var isSeparator = [Bool](repeating: false, count: 256)
+        var isKept = [Bool](repeating: true, count: 256)
+        for byte in separators { isSeparator[Int(byte)] = true }
+        for byte in stripped { isKept[Int(byte)] = false }
+        return text.split(maxSplits: partsMax - 1) { isSeparator[Int($0)] }.compactMap { part in
+            guard let first = part.firstIndex(where: { isKept[Int($0)] }),
+                let last = part.lastIndex(where: { isKept[Int($0)] })
+            else { return nil }
+            return Array(part[first...last])
         }
     }
 

@@ -55,9 +55,11 @@ public struct Pipeline {
             stages.append(Evaluation(expression, into: nil))
         case .sort(let list, let most):
             var (words, keys) = (ArgumentReader(list), [SortKey]())
-            while !words.isAtEnd { keys.append(try SortKey(from: &words, &columns)) }
-            guard keys.count <= 64 else {
-                throw ArgumentReader.bad("SORTBY", "Too many properties")
+            while !words.isAtEnd {
+                guard keys.count < 64 else {
+                    throw ArgumentReader.bad("SORTBY", "Too many properties")
+                }
+                keys.append(try SortKey(from: &words, &columns))
             }
             if (stages.last as? Arrangement)?.keys.isEmpty == false { stages.append(Arrangement()) }
             let arrangement = arrangement()
@@ -154,8 +156,12 @@ public struct Pipeline {
 public struct AggregateResult {
     /// The number of rows before the last `LIMIT`.
     public fileprivate(set) var total = 0
+    /// The memory of the rows, and of the names that the reply repeats in each.
     public private(set) var byteCount = 0
-    fileprivate var names: [[UInt8]] = []
+    fileprivate var names: [[UInt8]] = [] {
+        didSet { nameBytes = names.reduce(0) { $0 + $1.count } }
+    }
+    private var nameBytes = 0
     private var records: [Record] = []
     private var sent = 0
 
@@ -163,14 +169,14 @@ public struct AggregateResult {
 
     fileprivate mutating func append(_ record: Record) {
         records.append(record)
-        byteCount += record.byteCount
+        byteCount += record.byteCount + nameBytes
     }
 
     /// Writes the next row as a map, and frees it. Missing values are left out.
     public mutating func writeNext(to reply: inout ReplyWriter) {
         let record = exchange(&records[sent], with: Record(values: [], origin: .null))
         sent += 1
-        byteCount -= record.byteCount
+        byteCount -= record.byteCount + nameBytes
         Row.Content(values: record.values, fields: record.fields).write(naming: names, to: &reply)
     }
 }

@@ -40,6 +40,9 @@ final class Evaluation: Stage {
 
 /// `GROUPBY`. A record with a list among its keys belongs to one group for each element.
 final class Grouping: Stage {
+    /// The groups that one record can belong to.
+    private static let combinationsMax = 16_384
+
     private let keys: [Int]
     private let reducers: [Reducer]
     /// The number of columns behind it: the keys, the reducers' results, and those that later steps add.
@@ -61,6 +64,9 @@ final class Grouping: Stage {
             var values = [record.values[key]]
             if case .list(let elements) = values[0] {
                 values = elements.isEmpty ? [.null] : elements
+            }
+            guard combinations.count * values.count <= Self.combinationsMax else {
+                throw .tooMuchWork
             }
             try work.charge((100 + 20 * keys.count) * combinations.count * values.count)
             combinations = combinations.flatMap { start in values.map { start + [$0] } }

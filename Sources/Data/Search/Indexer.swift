@@ -11,6 +11,11 @@ public import Store
 public final class Indexer {
     /// Ascending by id.
     private(set) var indexes: [Index] = []
+    private var ids: [UInt64] = []
+    /// The indexes that may have work, or may have changed their size. A turn looks at no others, of which there may be many.
+    private var active: [Index] = []
+    /// The memory of the others.
+    private var settledBytes = 0
     private let changes = ChangedKeyLog()
     /// The positions that the indexes cover.
     private var range: Range<UInt64> = 0..<0
@@ -23,7 +28,8 @@ public final class Indexer {
     private(set) var mayGrow = true
     var uploads = Uploads()
     /// The work that queries may still do in this turn.
-    var allowance = Work.millisecond
+    private var allowance = Work.millisecond
+    private var queryWork = 0
     /// Whether the next query may end with `Served.needsValues`. If not, it loads cold values by blocking.
     public var mayAwaitValues = false
     /// Set when a query has ended so.
@@ -33,20 +39,30 @@ public final class Indexer {
 
     /// Whether the next query may run in this turn.
     public var mayServe: Bool { allowance > 0 }
+    /// Lets no more queries run in this turn.
+    public func deferQueries() { allowance = 0 }
+    /// The work of queries since the last call, in units of `Work`.
+    public func takeQueryWork() -> Int { exchange(&queryWork, with: 0) }
+
+    func chargeQuery(_ units: Int) {
+        allowance -= units
+        queryWork += units
+    }
+
     /// Whether some index cannot serve queries until it has scanned the keyspace.
-    public var isBuilding: Bool { indexes.contains(where: \.isBuilding) }
+    public var isBuilding: Bool { active.contains(where: \.isBuilding) }
     /// Whether `maintain` has nothing to do or to wait for.
-    public var isIdle: Bool { changes.isEmpty && garbage.isEmpty && indexes.allSatisfy(\.isReady) }
+    public var isIdle: Bool { changes.isEmpty && garbage.isEmpty && active.allSatisfy(\.isReady) }
     /// Whether `maintain` could do something now.
     public var hasWork: Bool {
         !changes.isEmpty || !garbage.isEmpty
-            || mayGrow && indexes.contains { !$0.isReady && !$0.awaitsValues }
+            || mayGrow && active.contains { !$0.isReady && !$0.awaitsValues }
     }
     /// Whether it has neither indexes nor garbage.
     public var isUnused: Bool { indexes.isEmpty && garbage.isEmpty }
 
     public var heapBytes: Int {
-        indexes.reduce(garbageBytes + uploads.byteCount) { $0 + $1.heapBytes }
+        active.reduce(settledBytes + garbageBytes + uploads.byteCount) { $0 + $1.heapBytes }
     }
 
     /// Does a slice of work, and renews the allowance of queries. Call it once per turn, outside speculative executions.
@@ -66,27 +82,46 @@ public final class Indexer {
             work.spend(segment.heapBytes / 16)
         }
         turn += 1
-        for offset in indexes.indices {
-            let index = indexes[(turn + offset) % indexes.count]
+        for offset in active.indices {
+            let index = active[(turn + offset) % active.count]
             index.readPending(from: keyspace, mayGrow: mayGrow, &work)
         }
         // Half of the budget, but at least one step, or a steady stream of writes would keep an index from being built.
         work = Work(budget: max(1, budget / 2 - work.spent))
-        let building = indexes.filter(\.isBuilding)
+        let building = active.filter(\.isBuilding)
         if !building.isEmpty { build(building[turn % building.count], keyspace, &work) }
+        for index in active where index.isReady {
+            index.settledBytes = index.heapBytes
+            settledBytes += index.heapBytes
+        }
+        active.removeAll { $0.isReady }
         keyspace.derivedBytes = heapBytes
         return garbage.isEmpty && exchange(&freedBytes, with: 0) > 1 << 20
+    }
+
+    /// Call it before an index changes.
+    func activate(_ index: Index) {
+        guard let bytes = index.settledBytes.take() else { return }
+        settledBytes -= bytes
+        active.append(index)
+    }
+
+    /// Call it when `indexes` or their segments have been replaced.
+    private func activateAll() {
+        (active, settledBytes) = (indexes, 0)
+        for index in indexes { index.settledBytes = nil }
     }
 
     /// Catches up with the catalog and the slots, and hands the changed keys to their indexes.
     func follow(_ keyspace: borrowing Keyspace) {
         invariant(!keyspace.isSpeculating, "changes are indexed that will be rolled back")
-        let entries = keyspace[IndexCatalog.self].entries
+        let catalog = keyspace[IndexCatalog.self]
         let positions = keyspace.ranges.first?.positions ?? 0..<0
-        if positions != range || !entries.elementsEqual(indexes, by: { $0.id == $1.id }) {
+        if positions != range || catalog.ids != ids {
             range = positions
-            arrange(by: entries, seed: keyspace.order)
+            arrange(by: catalog.entries, seed: keyspace.order)
         }
+        ids = catalog.ids
         keyspace.changedKeys = indexes.isEmpty ? nil : changes
         distributeChanges()
     }
@@ -103,6 +138,7 @@ public final class Indexer {
         {
             index.setSegments(index.segments, covering: range)
         }
+        activateAll()
         observeIndexedKeys()
     }
 
@@ -113,13 +149,24 @@ public final class Indexer {
 
     private func distributeChanges() {
         guard !changes.isEmpty else { return }
+        var bytes = active.reduce(0) { $0 + $1.pending.heapBytes }
+        var count = 0
         let isComplete = changes.drain { key, position in
-            for index in indexes where index.definition.covers(key) {
-                index.pending.add(key, position: position)
+            for index in indexes where !index.hasMissedKeys && index.definition.covers(key) {
+                activate(index)
+                bytes += key.count + 32
+                count += 1
+                index.hasMissedKeys =
+                    bytes > SearchLimits.allPendingBytesMax
+                    || count > SearchLimits.changesPerTurnMax
+                if !index.hasMissedKeys { index.pending.add(key, position: position) }
             }
         }
-        for index in indexes
-        where !isComplete || index.pending.heapBytes > SearchLimits.pendingBytesMax {
+        if !isComplete { activateAll() }
+        for index in active
+        where exchange(&index.hasMissedKeys, with: false) || !isComplete
+            || index.pending.heapBytes > SearchLimits.pendingBytesMax
+        {
             discardSegments(of: index)
             index.pending = PendingKeys()
             index.setSegments([], covering: range)
@@ -131,13 +178,15 @@ public final class Indexer {
         garbageBytes += index.segmentBytes
     }
 
-    /// Scans the keyspace for an index, and for all others that have come equally far.
+    /// Scans the keyspace for an index, and for up to fifteen others that have come equally far.
     func build(_ index: Index, _ keyspace: borrowing Keyspace, _ work: inout Work) {
         while mayGrow, index.isBuilding, index.pending.count < 128, !work.isExhausted {
             guard let start = index.nextScan(&work) else { continue }
             var together = [index]
-            for other in indexes
-            where other !== index && other.pending.count < 128 && other.nextScan(&work) == start {
+            for other in active
+            where together.count < 16 && other !== index && other.pending.count < 128
+                && other.nextScan(&work) == start
+            {
                 together.append(other)
             }
             let next = keyspace.scan(from: ScanCursor(raw: start), in: 0, atLeast: 64) { handle in
@@ -174,6 +223,8 @@ public final class Indexer {
             index.setSegments(index.segments.compactMap { $0.part(in: range) }, covering: range)
             upper.indexes.append(twin)
         }
+        activateAll()
+        upper.activateAll()
         upper.observeIndexedKeys()
         keyspace.changedKeys = upper.changes
         return upper
@@ -195,7 +246,12 @@ public final class Indexer {
     /// Compares the indexes with the keys, if they are up to date. O(keys).
     public func checkInvariants(against keyspace: borrowing Keyspace) {
         guard changes.isEmpty, range == keyspace.ranges.first?.positions else { return }
-        for index in indexes { index.checkInvariants(against: keyspace) }
+        for index in indexes {
+            invariant(
+                index.settledBytes.map { index.isReady && $0 == index.heapBytes } ?? true,
+                "an index has changed without being active")
+            index.checkInvariants(against: keyspace)
+        }
     }
 }
 

@@ -15,7 +15,8 @@ public struct SearchError: Error, Equatable {
         Self("Index not found: \(name.excerpt)")
     }
 
-    static let tooMuchWork = Self("The query is too complex")
+    public static let tooMuchWork = Self("The query is too complex")
+    public static let tooLarge = Self("The result is too large; return fewer rows or fields")
 }
 
 extension [UInt8] {

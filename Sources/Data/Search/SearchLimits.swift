@@ -14,11 +14,17 @@ public enum SearchLimits {
     public static let dimensionsMax = 32768
     /// Bytes of the indexed values of one document, which is indexed at once. A larger one counts as an indexing failure.
     public static let documentBytesMax = 16 << 20
+    /// The same for its words, tags and other values. Each that is new to its segment takes about a microsecond.
+    static let documentTermsMax = 200_000
+    /// Bytes of a key. No index covers a longer one, because each would hold a copy.
+    static let keyBytesMax = 16 << 10
 
     /// Bytes of the arguments of one query.
     public static let queryBytesMax = 1 << 20
     /// Clauses in a query. The values within one `{...}` count once.
     public static let clausesMax = 4096
+    /// The values within all `{...}` of a query.
+    static let tagsMax = 65_536
     /// Parentheses and operators inside each other.
     public static let depthMax = 200
     /// Fields that a query returns or loads.
@@ -32,6 +38,10 @@ public enum SearchLimits {
     static let segmentBytesMax = 4 << 20
     /// Bytes of the names that wait to be indexed. Beyond it, the index is rebuilt instead.
     static let pendingBytesMax = 64 << 20
+    /// The same for all indexes of a replica together.
+    static let allPendingBytesMax = 256 << 20
+    /// The same for the keys that change at once, counted for each index that covers them.
+    static let changesPerTurnMax = 250_000
     /// Bytes of the values that one slice of a query reads, after which it ends.
     static let sliceValueBytes = 256 << 10
 }

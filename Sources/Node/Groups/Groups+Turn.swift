@@ -48,8 +48,10 @@ extension Groups {
         replicas[group].evictLog(
             toBytes: min(context.configuration.raftLogCache, context.capacity.memory.logCacheBytes)
                 / replicas.ids.count)
+        if queryAllowance.defers(group) { replicas[group].deferQueries() }
         replicas[group].serveReads(
             defersPeers: context.clientMemory.isFullOfPeerReplies, context.moment)
+        queryAllowance.charge(replicas[group].takeQueryWork(), to: group)
         sendIndexReplies(group, &peers)
         return hasApplied
     }
@@ -313,6 +315,7 @@ extension Groups {
     /// Hands the host this turn's WAL batch, and the commands for its other threads.
     public mutating func flush(into outbox: inout Outbox, _ context: inout NodeContext) {
         applyAllowance.renew(groups: replicas.active.count)
+        queryAllowance.renew()
         outbox.batch = wal.seal(now: context.now.boot)
         if let bytes = outbox.batch?.bytes.count, let number = outbox.batch?.number {
             context.diagnostics.commandLog.walWriteBegan(number, now: context.now.boot)

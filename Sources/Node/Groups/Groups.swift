@@ -62,6 +62,7 @@ public struct Groups: ~Copyable {
     var promiseLimit: PromiseLimit
     /// The remaining budget for applying entries in this turn.
     public var applyAllowance: ApplyAllowance
+    var queryAllowance = QueryAllowance()
     public internal(set) var events: [Event] = []
     var decoder = ArgumentDecoder()
     var scratch = ByteBuffer()

@@ -33,7 +33,7 @@ final class AggregateJob: Job {
             // Backpressure: the next slices are requested only when the last ones are used up.
             pipeline.add(retrieval.takeRows())
             guard try pipeline.run() else { return .yield }
-            if let step = retrieval.next(
+            if let step = try retrieval.next(
                 isRoundOver: isRoundOver, isCheapToLoad: context.isCheapToLoad)
             {
                 return step
@@ -44,6 +44,7 @@ final class AggregateJob: Job {
         }
         guard try pipeline.run() else { return .yield }
         var result = pipeline.result
+        guard result.byteCount <= context.queryBytesMax else { throw .tooLarge }
         guard let options = request.cursor else {
             return .reply { $0.results(from: &result, count: .max) }
         }

@@ -11,8 +11,8 @@ internal import Search
 /// Drives the `Job` of an `FT.*` command: keeps the catalog current, sends the slices of its rounds, and waits for indexes that
 /// are not ready. The result is complete or an error.
 ///
-/// A command begins with this node's cached catalog. Its first slices tell whether that is current, and no row, error or
-/// deletion rests on one that is not.
+/// A query begins with this node's cached catalog. Its first slices tell whether that is current, and no row or error rests on
+/// one that is not. The other commands fetch the catalog first.
 struct IndexTask: ClientTask {
     private enum Step { case fetch, update, slices, write }
 
@@ -43,7 +43,8 @@ struct IndexTask: ClientTask {
             isCurrent = true
         default:
             catalog = invocation.service.catalog
-            needsFetch = catalog == nil || invocation.command == .list
+            // An alias may have moved, and a change must not hit its former index.
+            needsFetch = catalog == nil || ![.search, .aggregate].contains(invocation.command)
         }
     }
 
@@ -66,6 +67,12 @@ struct IndexTask: ClientTask {
     mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep {
         guard let groups = context.map?.groups, !groups.isEmpty else {
             return finish(after: "CLUSTERDOWN The cluster has no groups yet")
+        }
+        // Before the first wait, because the node parses the command again after each.
+        if startedAt == nil,
+            invocation.arguments.reduce(0, { $0 + $1.count + 4 }) > SearchLimits.queryBytesMax
+        {
+            return .error("ERR The command exceeds \(SearchLimits.queryBytesMax) bytes")
         }
         startedAt = startedAt ?? context.now.boot
         do throws(SearchError) {
@@ -242,9 +249,7 @@ struct IndexTask: ClientTask {
         {
             throw SearchError("Timeout limit was reached")
         }
-        guard job.byteCount <= context.queryBytesMax else {
-            throw SearchError("The result is too large; return fewer rows or fields")
-        }
+        guard job.byteCount <= context.queryBytesMax else { throw .tooLarge }
     }
 
     private func pause(_ context: borrowing NodeContext) -> TaskStep {

@@ -83,14 +83,11 @@ final class DeletionJob: Job {
 
     func take(_ slice: SliceReply) { keys += slice.rows.map(\.key) }
 
-    func next(isRoundOver: Bool, _ context: borrowing NodeContext) throws(SearchError) -> JobStep {
+    func next(isRoundOver: Bool, _ context: borrowing NodeContext) -> JobStep {
         if let round = round.take() { return .begin(round) }
         guard !keys.isEmpty else { return isRoundOver ? .change(drop) : .proceed }
         let batch = Array(keys.suffix(Self.keysPerStep))
         keys.removeLast(batch.count)
-        if let key = batch.first(where: { $0.count > EngineLimits.inlineCommandBytesMax - 256 }) {
-            throw SearchError("The key \(key.excerpt)... is too long for DD, use DEL")
-        }
         return .delete(keys: batch)
     }
 }

@@ -6,12 +6,15 @@ internal import Search
 /// 2. the best rows of each slice, or all matches if the selection has no count;
 /// 3. the content of the rows that are on the page, which the groups match and rank again.
 ///
-/// If a document has lost its place between 2 and 3, round 2 is repeated with content. So each row is of one moment.
+/// If a document has lost its place between 2 and 3, round 2 is repeated with content. So each row is of one moment. If the page
+/// is a small part of the best rows, only the documents that have changed get it, or all others would be loaded in vain.
 struct Retrieval {
     private enum Phase { case start, counting, ranking, ordering, fetching, done }
 
     /// The most rows whose content is requested before it is known which of them are on the page.
     private static let eagerRowsMax = 100
+    /// How often such a page is ranked again.
+    private static let repetitionsMax = 32
     /// The rows that are put in order in one slice of work.
     private static let rowsPerSlice = 1000
 
@@ -21,6 +24,7 @@ struct Retrieval {
     private let offset: Int
     private var phase = Phase.start
     private var isContentRequired = false
+    private var repetitions = 0
     /// The rows by `Row.rank`, and for KNN with `SORTBY` then by their sort keys.
     private var best: BestRows?
     private var resorted: BestRows?
@@ -73,7 +77,7 @@ struct Retrieval {
     /// Nil when it is done.
     ///
     /// - Parameter isCheapToLoad: there is one group, and all values are in memory.
-    mutating func next(isRoundOver: Bool, isCheapToLoad: Bool) -> JobStep? {
+    mutating func next(isRoundOver: Bool, isCheapToLoad: Bool) throws(SearchError) -> JobStep? {
         guard isRoundOver else { return .proceed }
         switch phase {
         case .start where plan.needsStatistics:
@@ -86,7 +90,14 @@ struct Retrieval {
             fallthrough
         case .ordering: return order() ? fetch() : .yield
         case .fetching where !awaited.isEmpty:
-            isContentRequired = true
+            repetitions += 1
+            guard repetitions <= Self.repetitionsMax else {
+                throw SearchError(reply: "TRYAGAIN The rows of this page keep changing")
+            }
+            isContentRequired = plan.bestCount ?? 0 <= max(Self.eagerRowsMax, 2 * rows.count)
+            if !isContentRequired {
+                selection.contentKeys += awaited.keys.sorted { $0.lexicographicallyPrecedes($1) }
+            }
             return rank(isCheapToLoad: false)
         case .fetching, .done:
             phase = .done

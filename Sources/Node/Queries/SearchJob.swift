@@ -21,12 +21,16 @@ final class SearchJob: Job {
 
     func take(_ slice: SliceReply) { retrieval.take(slice) }
 
-    func next(isRoundOver: Bool, _ context: borrowing NodeContext) -> JobStep {
-        if let step = retrieval.next(isRoundOver: isRoundOver, isCheapToLoad: context.isCheapToLoad)
+    func next(isRoundOver: Bool, _ context: borrowing NodeContext) throws(SearchError) -> JobStep {
+        if let step = try retrieval.next(
+            isRoundOver: isRoundOver, isCheapToLoad: context.isCheapToLoad)
         {
             return step
         }
-        let (rows, total) = (retrieval.takeRows(), retrieval.total)
+        let (bytes, rows, total) = (byteCount, retrieval.takeRows(), retrieval.total)
+        // The reply repeats the names in each row.
+        let nameBytes = request.names.reduce(0) { $0 + $1.count }
+        guard bytes + rows.count * nameBytes <= context.queryBytesMax else { throw .tooLarge }
         return .reply { [request] in request.write(rows, total: total, to: &$0) }
     }
 }

@@ -1,4 +1,4 @@
-internal import Access
+public import Access
 internal import Aggregation
 public import Bytes
 public import ClientTasks
@@ -12,11 +12,14 @@ public final class SearchService {
     /// Who sends a command, and how.
     public struct Caller {
         let user: [UInt8]
+        let builtInUser: User?
         let database: Int
-        let isInTransaction: Bool
+        public let isInTransaction: Bool
 
-        public init(user: [UInt8], database: Int, isInTransaction: Bool) {
+        /// - Parameter builtInUser: nil if it is one of the cluster's users, whose current rules then count.
+        public init(user: [UInt8], builtInUser: User?, database: Int, isInTransaction: Bool) {
             self.user = user
+            self.builtInUser = builtInUser
             self.database = database
             self.isInTransaction = isInTransaction
         }
@@ -25,12 +28,16 @@ public final class SearchService {
     /// It may be out of date. A command that relies on it finds that out: see `IndexCatalog`.
     var catalog: IndexCatalog?
     var cursors = Cursors()
+    var deniedPattern: [UInt8]?
 
     public init() {}
 
     public var cursorCount: Int { cursors.count }
     /// The memory of the cursors' rows, which counts as that of clients.
     public var cursorBytes: Int { cursors.byteCount }
+
+    /// If the task that ran last was refused for its user's permissions: the keys of its index, such as `user:*`.
+    public func takeDeniedPattern() -> [UInt8]? { deniedPattern.take() }
 
     /// Removes the cursors that have been idle for too long. Cheap if there are none.
     public func expireCursors(now: Instant) { cursors.expire(now: now) }
@@ -63,14 +70,17 @@ struct Invocation {
     )
         -> Bool
     {
-        context.access.users[caller.user]?.permits(
-            spec, onKeysBeginningWith: definition.prefixes, writes: writes) ?? false
+        (caller.builtInUser ?? context.access.users[caller.user])?.permits(
+            spec, firstArgument: arguments.dropFirst().first ?? [],
+            onKeysBeginningWith: definition.prefixes, writes: writes) ?? false
     }
 
     func authorize(
         _ definition: IndexDefinition, writes: Bool = false, _ context: borrowing NodeContext
     ) throws(SearchError) {
         guard !mayUse(definition, writes: writes, context) else { return }
+        service.deniedPattern = Array(
+            definition.prefixes.map { $0 + "*".utf8 }.joined(separator: [0x20]))
         throw SearchError(
             reply:
                 "NOPERM User \(caller.user.excerpt) has no permissions to access the keys of this index"
@@ -90,9 +100,6 @@ struct Invocation {
     func job(in catalog: IndexCatalog, _ context: borrowing NodeContext) throws(SearchError)
         -> any Job
     {
-        guard arguments.reduce(0, { $0 + $1.count + 4 }) <= SearchLimits.queryBytesMax else {
-            throw SearchError("The command exceeds \(SearchLimits.queryBytesMax) bytes")
-        }
         switch command {
         case .search:
             return try SearchJob(

@@ -114,7 +114,7 @@ class Comparison:
     def play(self, count):
         for request in REQUESTS:
             self.both(request.split())
-        self.both([b"ACL", b"CAT"], lambda reply: [name for name in reply[1] if name not in (b"$json", b"$bloom")])
+        self.both([b"ACL", b"CAT"], lambda reply: [name for name in reply[1] if name not in (b"$json", b"$bloom", b"$search")])
         for bits in [], [b"1"], [b"5"], [b"4096"]:
             self.both([b"ACL", b"GENPASS", *bits], len)
         names = {entry[1][0] for entry in self.admins[1].call([b"COMMAND"])[1]} & {entry[1][0] for entry in self.admins[0].call([b"COMMAND"])[1]}

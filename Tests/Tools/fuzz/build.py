@@ -16,10 +16,11 @@ SANITIZED = ["-O", "-sanitize=fuzzer,address"]
 COMPILED = {
     "Documents": ("Sources/Data/Documents", SANITIZED),
     "Bloom": ("Sources/Data/Bloom", SANITIZED),
+    "Search": ("Sources/Data/Search", ["-Onone", "-sanitize=fuzzer"]),
     "Commands": ("Sources/Data/Commands", ["-Onone", "-sanitize=fuzzer"]),
     "FuzzTargets": ("Tests/Tools/fuzz", SANITIZED),
 }
-LINKED = "Tenants Store Tiering Cluster RESP Bytes CSkein DequeModule InternalCollectionsUtilities ContainersPreview".split()
+LINKED = "Tenants Store Tiering Cluster RESP Bytes CSkein CSearch DequeModule HeapModule InternalCollectionsUtilities ContainersPreview".split()
 SWIFT = """swiftc -c -wmo -no-emit-module-separately-wmo -parse-as-library -swift-version 6 -enable-testing -gline-tables-only
     -suppress-warnings -enable-experimental-feature Lifetimes -enable-upcoming-feature InternalImportsByDefault""".split()
 
@@ -43,7 +44,7 @@ def build():
         raise SystemExit("%s is not a build directory: unset SKEIN_SERVER" % RELEASE)
     FOLDER.mkdir(parents=True, exist_ok=True)
     (FOLDER / "module.modulemap").write_text("".join(
-        'module %s { umbrella "%s" export * }\n' % (name, SHIMS / name / "include") for name in ("CSkein", "CDocuments")))
+        'module %s { umbrella "%s" export * }\n' % (name, SHIMS / name / "include") for name in ("CSkein", "CDocuments", "CSearch")))
     headers = sorted((SHIMS / "CDocuments").rglob("*.h"))
     objects = [each for name in LINKED for each in sorted((RELEASE / (name + ".build")).rglob("*.o"))]
     for name, (folder, options) in COMPILED.items():
@@ -54,4 +55,4 @@ def build():
     clang = os.path.join(os.path.dirname(os.path.realpath(shutil.which("swift"))), "clang")
     command = [clang, "-c", "-O1", "-g1", "-fPIC", "-fsanitize=fuzzer-no-link,address", "-I", SHIMS / "CDocuments/include"]
     objects += [make(each.name + ".o", command, [each], headers) for each in sorted((SHIMS / "CDocuments").glob("*.cpp"))]
-    return make("fuzzer", "swiftc -sanitize=fuzzer,address -use-ld=lld -lre2 -lcbor -lcrypto -lstdc++ -lm".split(), objects)
+    return make("fuzzer", "swiftc -sanitize=fuzzer,address -use-ld=lld -lre2 -lcbor -lstemmer -lutf8proc -lcrypto -lstdc++ -lm".split(), objects)

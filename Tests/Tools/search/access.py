@@ -1,7 +1,7 @@
 """A user who may not read all of an index's keys gets neither rows nor counts."""
 
 from ..trials import same, wait
-from .support import found, is_error, refused, three_nodes, with_groups, write_all
+from .support import found, is_error, pairs, refused, three_nodes, with_groups, write_all
 
 READS = ["FT.SEARCH %s *", "FT.SEARCH %s * LIMIT 0 0", "FT.SEARCH %s @n:[1] NOCONTENT DIALECT 2", "FT.AGGREGATE %s * GROUPBY 0 REDUCE COUNT 0",
          "FT.AGGREGATE %s * LOAD * WITHCURSOR COUNT 1", "FT.INFO %s"]
@@ -51,6 +51,12 @@ def rules(site, groups):
     for number, rule in enumerate(["+@all ~public:*", "+@all %R~*"]):
         refused(log_in(site, cluster, admin, "dropper%d" % number, rule)("FT.DROPINDEX both DD"), "NOPERM")
     same(len(found(admin, "both")), 40)
+    same(admin("ACL", "SETUSER", "named", "(~* +ft.search|all)"), "OK")
+    user = log_in(site, cluster, admin, "named", "~public:* +ft.search")
+    same(user("FT.SEARCH all * LIMIT 0 0"), [40])
+    refused(user("FT.SEARCH both *"), "NOPERM")
+    entry = pairs(site.client(cluster.ports[1])("ACL LOG 1")[0])
+    same([entry[b"username"], entry[b"reason"], entry[b"object"], entry[b"count"]], [b"named", b"key", b"public:* secret:*", 1])
 
 
 @with_groups

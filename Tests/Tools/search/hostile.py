@@ -51,6 +51,11 @@ def malformed():
     yield "FT.CREATE", "new", "SCHEMA", *[word for n in range(100_000) for word in ("f%d" % n, "TAG")]
     yield "FT.CREATE", "new", "ON", "JSON", "SCHEMA", "$" + "[?(@" * 5000 + ")]" * 5000, "AS", "a", "TAG"
     yield "FT.CREATE", "x" * 10_000_000, "SCHEMA", "n", "TAG"
+    # The reply would repeat the name in each row.
+    yield search("*", "RETURN", 3, "n", "AS", "x" * 1_000_000, "LIMIT", 0, COUNT)
+    yield search("common @tag:{%st1}" % ("a|" * 400_000))
+    yield aggregate("LOAD", 110_000, *["f%d" % min(n, 1000) for n in range(110_000)])
+    yield aggregate(*[word for n in range(18) for word in ("APPLY", "split('a,b')", "AS", "x%d" % n)], "GROUPBY", 18, *["@x%d" % n for n in range(18)])
 
 
 def extreme():
@@ -67,6 +72,10 @@ def extreme():
         yield aggregate(*["SORTBY", 2, "@n", "DESC", "MAX", COUNT, "APPLY", "-@n", "AS", "n"] * count)
         yield aggregate("GROUPBY", 1, "@n", *[word for n in range(count) for word in ("REDUCE", "TOLIST", 1, "@words", "AS", "r%d" % n)])
     yield aggregate(*["APPLY", 'format("%s%s", @words, @words)', "AS", "words"] * 60)
+    # All combinations of NaN and 0 once had the same hash.
+    yield ("FT.AGGREGATE", "index", "@n:[0 1]", "APPLY", "@n/@n-1", "AS", "x", "GROUPBY", 0,
+           *[word for n in range(14) for word in ("REDUCE", "TOLIST", 1, "@x", "AS", "l%d" % n)], "GROUPBY", 14, *["@l%d" % n for n in range(14)])
+    yield aggregate(*["APPLY", "split($p, ',', 'a')", "AS", "x"] * 120, "PARAMS", 2, "p", "a" * 900_000, "DIALECT", 2, "TIMEOUT", 1000)
     yield search("x" * 5_000_000)
     yield search("*%s*" % ("a" * 3000 + "b"))
     yield search(b"\xff\xc0\0 @tag:{\xed\xa0\x80}")
@@ -100,6 +109,12 @@ def documents():
         yield "JSON.SET", "j:hostile", "$", value
         yield "FT.SEARCH", "paths", "*", "RETURN", 1, "$" + "..*" * 12
     yield "FT.DROPINDEX", "paths"
+    # Each group has enough distinct words to use up what a slice may take.
+    yield "FT.CREATE", "wordy", "PREFIX", 1, "w:", "SCHEMA", "words", "TEXT"
+    for n in range(300):
+        yield "HSET", "w:%d" % n, "words", " ".join("u%dx%d" % (n, each) for each in range(200))
+    yield "FT.SEARCH", "wordy", "|".join(["*zz*"] * 4000), "LIMIT", 0, 0
+    yield "FT.DROPINDEX", "wordy", "DD"
 
 
 def mutations(chance, count):

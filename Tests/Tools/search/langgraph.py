@@ -5,7 +5,13 @@ import asyncio
 from ..trials import same
 from .support import follower_url, three_nodes, with_groups
 
-PASSED = {}
+# These fail in the saver's own code, with any server.
+EXCLUDED = {
+    "it lists all namespaces when asked for the empty one": "list_by_namespace list_multiple_namespaces prune_keep_latest_across_namespaces",
+    "it ignores `before` unless the ID is a ULID": "list_before list_limit_plus_before",
+    "it raises ValueError for other metadata keys, and for an empty list of threads": "list_metadata_custom_keys prune_empty_list_noop",
+}
+PASSED = 59
 
 
 @with_groups
@@ -21,6 +27,7 @@ def conformance(site, groups):
 
     results = asyncio.run(validate(saver)).results
     failures = [failure for result in results.values() for failure in result.failures]
-    assert not failures, "\n".join(failures)
-    same({name: result.tests_passed for name, result in results.items() if result.detected}, PASSED)
-    return "%d passed; the saver lacks %s" % (sum(PASSED.values()), " and ".join(name for name in results if name not in PASSED))
+    excluded = {"test_" + name for names in EXCLUDED.values() for name in names.split()}
+    same({failure.split(":")[0] for failure in failures}, excluded, "\n".join(failures))
+    same(sum(result.tests_passed for result in results.values()), PASSED, "tests that pass")
+    return "%d passed; %d fail in the saver itself; it lacks %s" % (PASSED, len(excluded), " and ".join(name for name in results if not results[name].detected))

@@ -3,6 +3,7 @@
 import pathlib
 import re
 import sys
+import sysconfig
 
 from .. import ROOT
 from ..trials import run, same
@@ -18,11 +19,12 @@ def examples(site, groups):
     sections = {section.split("\n")[0]: re.findall(r"```python\n(.*?)```", section, re.S) for section in page.split("\n## ")[1:]}
     same([title for title in sections if sections[title]], LIBRARIES)
     for title in LIBRARIES:
-        python = sys.prefix + "-llama-index/bin/python" if title == "LlamaIndex" else sys.executable
+        python = sys.prefix + "-older/bin/python" if title in ("LlamaIndex", "mem0") else sys.executable
         script = pathlib.Path(site.path("example.py"))
         script.write_text("\n".join(sections[title]))
         try:
-            run(python, script, env={"MEM0_TELEMETRY": "False", "MEM0_DIR": site.dir})
+            overlay = sysconfig.get_path("purelib", vars={"base": sys.prefix + "-mem0"})
+            run(python, script, env={"MEM0_TELEMETRY": "False", "MEM0_DIR": site.dir, "PYTHONPATH": overlay} if title == "mem0" else {})
         except AssertionError as failure:
             failures.append("%s: %s" % (title, str(failure)[-2500:]))
     assert not failures, "\n".join(failures)

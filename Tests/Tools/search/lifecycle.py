@@ -1,5 +1,6 @@
 """Definitions through restarts, failovers, backups and flushes; queries in transactions and scripts, with tiering and with eviction."""
 
+import concurrent.futures
 import json
 import pathlib
 
@@ -105,6 +106,21 @@ def transactions_and_scripts(site, groups):
     # In a pipeline, each query sees the writes before it and none after it.
     replies = client.many([words for n in range(100) for words in (["HSET", "p%d" % n, "n", 9], ["FT.SEARCH", "index", "@n:[9 9]", "LIMIT", 0, 0])])
     same(replies[1::2], [[n + 1] for n in range(100)])
+
+
+@with_groups
+def deep_page_that_keeps_changing(site, groups):
+    """The content of all rows up to the page would exceed what a query may hold."""
+    cluster = three_nodes(site, groups, "maxmemory-clients 16mb")
+    client, writer = map(site.client, cluster.ports[:2])
+    same(client("FT.CREATE index SCHEMA n NUMERIC"), "OK")
+    write_all(client, [["HSET", "h:%d" % n, "n", n, "body", "x" * 10_000] for n in range(1000)])
+    same(client("FT.SEARCH index * INKEYS 0"), [0])
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writing = pool.submit(lambda: [writer("HSET h:903 n 903.%04d" % n) for n in range(500)])
+        while not writing.done():
+            same(client("FT.SEARCH index * SORTBY n LIMIT 900 10")[1::2], [b"h:%d" % n for n in range(900, 910)])
+    writing.result()
 
 
 @with_groups

@@ -8,7 +8,7 @@ from .support import follower_url, run_pytest, summary, three_nodes, with_groups
 
 TESTS = os.path.join(sys.prefix, "redis_om-1.2.0", "tests_sync")
 EXCLUDED = {}
-PASSED = 0
+PASSED = 280
 
 
 @with_groups

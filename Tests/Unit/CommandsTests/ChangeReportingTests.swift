@@ -1,5 +1,6 @@
 import Bytes
 import RESP
+import Search
 import Store
 import Testing
 
@@ -48,7 +49,7 @@ import Testing
         PEXPIREAT K 1; MOVE K 1; PERSIST K; RENAME K L; RENAMENX K L; SORT L STORE K; RESTORE K 0 DUMP REPLACE;\
         RESTORE K 1 DUMP REPLACE ABSTTL; FLUSHDB; FLUSHALL; SWAPDB 0 1; DELEX K; DELEX K IFEQ 10; DELIFEQ K 10;\
         RESTORE-ASKING K 0 DUMP REPLACE; MSETEX 2 K x L y PX 9; XDELEX K IDS 1 1-1; XACKDEL K g IDS 1 1-1;\
-        SKEIN.DELIFSAME K SAME
+        SKEIN.DELIFSAME K SAME; SKEIN.INDEX DELETE 1 K
         """.split(separator: ";")
 
     /// As in Redis, the state of a stream's consumers and producers is no change for WATCH.
@@ -91,7 +92,10 @@ import Testing
             "\(what) retains another value for \(key)")
     }
 
-    @Test func `every write command reports the keys that it changes`() {
+    @Test func `every write command reports the keys that it changes`() throws {
+        var catalog = IndexCatalog()
+        let schema = ["SCHEMA", "f", "TAG"].map { Array($0.utf8) }
+        try catalog.put(IndexDefinition(schema), named: [], time: 0)
         let source = Runner()
         _ = source("SET", "k", "x")
         _ = source("DUMP", "k")
@@ -104,6 +108,7 @@ import Testing
             for (kind, fixture) in Self.fixtures {
                 for (other, second) in Self.fixtures where words.contains("l") || other == "none" {
                     let runner = Runner()
+                    runner.context.keyspace.replace(catalog)
                     for line in fixture.split(separator: ";") { run(line, runner, [:]) }
                     for line in second.split(separator: ";") {
                         run(line, runner, ["K": Array("L".utf8)])

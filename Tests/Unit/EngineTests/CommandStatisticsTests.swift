@@ -260,7 +260,7 @@ import Testing
                 titles == [
                     "Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU",
                     "Modules", "Commandstats", "Errorstats", "Latencystats", "Cluster", "Keyspace",
-                    "Storage", "Once", "Etcd", "Archive", "Standby", "Regions", "Raft",
+                    "Storage", "Search", "Once", "Etcd", "Archive", "Standby", "Regions", "Raft",
                 ])
         }
     }

@@ -4,11 +4,16 @@ internal import Store
 
 extension Replica {
     /// The number of secondary indexes in its catalog.
-    public var indexCount: Int { state.context.keyspace[IndexCatalog.self].entries.count }
+    public var indexCount: Int { state.context.indexCount }
     /// The memory of its secondary indexes, in bytes.
     public var indexBytes: Int { state.context.keyspace.derivedBytes }
     /// Whether it could not serve queries now, because it is scanning its keys for an index.
     public var isBuildingIndexes: Bool { state.context.indexer?.isBuilding ?? false }
+
+    /// Leaves the waiting queries to the next turn.
+    public func deferQueries() { state.context.indexer?.deferQueries() }
+    /// About the nanoseconds that queries have taken since the last call.
+    public func takeQueryWork() -> Int { state.context.indexer?.takeQueryWork() ?? 0 }
 
     /// Does this turn's work on the secondary indexes.
     ///
@@ -29,6 +34,8 @@ extension Replica {
         guard let indexer = state.context.indexerIfNeeded() else { return false }
         let budget = max(Work.millisecond / 4, 4 * Work.millisecond / max(1, groups))
         let hasFreed = indexer.maintain(state.context.keyspace, budget: budget, mayGrow: mayGrow)
+        // The keyspace remembers the cold values that were read, until a command ends.
+        state.context.keyspace.endCommand()
         if indexer.isUnused { state.context.takeIndexer() }
         return hasFreed
     }

@@ -20,6 +20,8 @@ public struct IndexCatalog: StatePart {
     public private(set) var version: UInt64 = 0
     /// Ascending by id.
     public private(set) var entries: [Entry] = []
+    /// Those of the entries. Comparing it with an earlier copy takes constant time if nothing has changed.
+    private(set) var ids: [UInt64] = []
     /// The name of each alias's index.
     private var aliases: [[UInt8]: [UInt8]] = [:]
     public private(set) var byteCount = 0
@@ -99,7 +101,9 @@ public struct IndexCatalog: StatePart {
         self = next
     }
 
+    /// Call it after each change.
     private mutating func measure() {
+        ids = entries.map(\.id)
         byteCount =
             entries.reduce(0) { $0 + $1.name.count + $1.definition.byteCount }
             + aliases.reduce(0) { $0 + $1.key.count + $1.value.count }
@@ -113,7 +117,7 @@ public struct IndexCatalog: StatePart {
         if isPrimary { advance(to: time) }
         entries = []
         aliases = [:]
-        byteCount = 0
+        measure()
     }
 
     /// An argument for a copy's `adopt`: the version, all ids, and one definition. By default that is the newest.

@@ -94,8 +94,9 @@ public final class IndexDefinition {
     /// The position in `attributes`.
     public func number(of name: [UInt8]) -> Int? { numbers[name] }
 
-    /// Whether a key has one of the prefixes.
+    /// Whether a key has one of the prefixes, and is not too long.
     public func covers(_ key: Span<UInt8>) -> Bool {
+        guard key.count <= SearchLimits.keyBytesMax else { return false }
         for prefix in prefixes where key.begins(with: prefix.span) { return true }
         return false
     }

@@ -28,12 +28,13 @@ extension Indexer {
         guard let index = indexes.first(where: { $0.id == request.index }) else {
             return .reply(SliceReply(.unknownIndex, next: start))
         }
+        activate(index)
         var work = Work(budget: Work.millisecond * request.effort)
-        defer { allowance -= 20_000 + work.spent }
+        defer { chargeQuery(20_000 + work.spent) }
         // The writes of this turn come first, whatever they take.
         var catchingUp = Work(
             budget: index.isBuilding ? Work.millisecond / 2 : 4 * Work.millisecond)
-        defer { allowance -= catchingUp.spent }
+        defer { chargeQuery(catchingUp.spent) }
         index.readPending(from: keyspace, mayGrow: mayGrow, &catchingUp)
         build(index, keyspace, &catchingUp)
         guard request.kind != .status else {
@@ -49,7 +50,7 @@ extension Indexer {
             }
         guard index.isReady, let encoded, let selection = try? Selection(decoding: encoded.span)
         else { return .reply(SliceReply(.notReady, next: start)) }
-        allowance -= 50 * encoded.count
+        chargeQuery(50 * encoded.count)
         let plan = try Plan(selection, index.definition, seed: keyspace.order)
         var slice = Slice(
             request, RowLoader(plan: plan, limit: limit, mayAwaitValues: mayAwaitValues), keyspace)

@@ -105,12 +105,9 @@ struct RowLoader {
 
     private mutating func count(_ added: Int, _ work: inout Work) throws(SearchError) {
         bytes += added
-        guard bytes <= limit else { throw Self.tooLarge }
+        guard bytes <= limit else { throw .tooLarge }
         try work.charge(added / 2)
     }
-
-    private static let tooLarge = SearchError(
-        "The result is too large; return fewer rows or fields")
 
     private mutating func readStored(
         into content: inout Row.Content, of handle: KeyHandle, in keyspace: borrowing Keyspace,
@@ -193,7 +190,7 @@ struct RowLoader {
         if inArray { printer.beginArray(to: &text) }
         for node in nodes { printer.print(node, to: &text) }
         if inArray { printer.endArray(to: &text) }
-        guard !printer.isOverLimit else { throw Self.tooLarge }
+        guard !printer.isOverLimit else { throw .tooLarge }
         try count(text.count, &work)
         work.spend(30 * printer.valueCount)
         return text.copyBytes()

@@ -13,11 +13,13 @@ struct Slice {
     private var rowBytes = 0
     /// `INKEYS`, with their positions.
     private let keys: [(key: [UInt8], position: UInt64)]
+    private let contentKeys: Set<[UInt8]>
 
     init(_ request: SliceRequest, _ loader: RowLoader, _ keyspace: borrowing Keyspace) {
         self.request = request
         self.loader = loader
         plan = loader.plan
+        contentKeys = Set(plan.selection.contentKeys)
         reply = SliceReply(.served, next: request.range.lowerBound)
         reply.statistics.matches = request.kind == .statistics ? plan.leaves.map { _ in 0 } : []
         if request.positions.isEmpty, let count = plan.bestCount {
@@ -150,7 +152,7 @@ struct Slice {
         if plan.nearest != nil {
             row.sortKey = try loader.sortKey(of: document, in: segment, keyspace, &work)
         }
-        if request.kind == .rowsWithContent {
+        if request.kind == .rowsWithContent || contentKeys.contains(row.key) {
             row.content = try loader.content(of: row, document, in: segment, keyspace, &work)
         }
     }

@@ -40,6 +40,35 @@ struct Extract: ~Copyable {
         } else {
             try read(keyspace.hash(handle), definition)
         }
+        // Each takes at least a byte.
+        if bytes.count > SearchLimits.documentTermsMax,
+            termCount(definition) > SearchLimits.documentTermsMax
+        {
+            throw Failure(
+                reason:
+                    "The document has more than \(SearchLimits.documentTermsMax) words and other values"
+            )
+        }
+    }
+
+    private func termCount(_ definition: IndexDefinition) -> Int {
+        var reader = ByteReader(bytes.readable)
+        var count = 0
+        while let number = try? reader.readInteger(), let value = try? reader.readLengthPrefixed() {
+            count += 1
+            switch definition.attributes[number].kind {
+            case .tag(let separator?, _):
+                for at in value.indices where value[at] == separator { count += 1 }
+            case .text:
+                var at = 0
+                while Words.skipSeparators(in: value, &at) {
+                    Words.skipWord(in: value, &at)
+                    count += 1
+                }
+            default: break
+            }
+        }
+        return count
     }
 
     private mutating func setScore(_ number: Double?) {

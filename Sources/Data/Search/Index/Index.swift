@@ -16,6 +16,10 @@ final class Index {
     private(set) var isBuilding = false
     /// All pending keys wait for their cold values.
     var awaitsValues = false
+    /// Too many keys have changed at once to be added to `pending`.
+    var hasMissedKeys = false
+    /// Nil while the `Indexer` lists it as active. Otherwise its `heapBytes`, which do not change meanwhile.
+    var settledBytes: Int? = 0
     /// The latest document that could not be indexed.
     private(set) var lastFailure: (key: [UInt8], reason: String)?
     private var analyzer: Analyzer
@@ -108,10 +112,13 @@ final class Index {
         at = place(of: position)
         change(at) { segment in
             let before = segment.postings.count + segment.tokens.count
-            _ = segment.begin(
+            let vectorBytes = segment.vectorBytes
+            let document = segment.begin(
                 key.readable, position: position, digest: digest, score: extract.score,
                 expiry: expiry, hasFailed: hasFailed, attributes: definition.attributes.count)
             if !hasFailed { analyzer.add(extract, to: &segment) }
+            let bytes = hasFailed ? 0 : extract.bytes.count - (segment.vectorBytes - vectorBytes)
+            segment.setWeight(64 + key.count + max(0, bytes), of: document)
             work.spend(100 * (segment.postings.count + segment.tokens.count - before))
         }
         return true
@@ -144,9 +151,14 @@ final class Index {
     // MARK: Compaction
 
     private func makeSpace(_ at: Int, _ work: inout Work) {
-        guard segments[at].load >= 1, !segments[at].isSparse,
-            let median = segments[at].median
-        else { return compactIfSparse(at, &work) }
+        guard segments[at].load >= 1, !segments[at].isSparse else {
+            return compactIfSparse(at, &work)
+        }
+        guard let median = segments[at].median else {
+            // One large document is copied only when the numbers of the removed ones are needed.
+            let isFull = segments[at].documents.count == SearchLimits.segmentDocumentsMax
+            return isFull ? rewrite(at..<at + 1, &work) : ()
+        }
         let range = segments[at].range
         rewrite(at..<at + 1, into: [range.lowerBound..<median, median..<range.upperBound], &work)
     }

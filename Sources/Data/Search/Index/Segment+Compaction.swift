@@ -54,6 +54,7 @@ extension Segment {
             documents[new].length = old.length
             documents[new].frequencyMax = old.frequencyMax
             wordCount += Int(old.length)
+            setWeight(Int(old.weight), of: new)
             return new
         }
     }

@@ -22,6 +22,8 @@ struct Segment {
         /// The highest frequency among its postings.
         var frequencyMax: Float = 0
         let score: Float
+        /// About the bytes that a compaction copies for it.
+        var weight: UInt32 = 0
     }
 
     /// The occurrences of a term in one field of one document.
@@ -67,6 +69,8 @@ struct Segment {
     var (liveCount, failedCount) = (0, 0)
     /// The sum of the lengths of the live documents.
     var wordCount = 0
+    /// The sums of `Document.weight`.
+    private var currentWeight = 0, removedWeight = 0
     /// No document expires earlier.
     var nextExpiry = Int64.max
 
@@ -100,8 +104,7 @@ struct Segment {
 
     /// Whether compaction would free enough to be worth its time.
     var isSparse: Bool {
-        let removed = documents.count - currentCount
-        return 2 * removed > currentCount && (currentCount == 0 || load > 1 / 64)
+        2 * removedWeight > currentWeight && (currentCount == 0 || load > 1 / 64)
     }
 
     mutating func measure() {
@@ -155,6 +158,8 @@ struct Segment {
     // MARK: Changing
 
     mutating func remove(_ document: Int) {
+        currentWeight -= Int(documents[document].weight)
+        removedWeight += Int(documents[document].weight)
         guard live.contains(document) else {
             failed.remove(document)
             return failedCount -= 1
@@ -170,6 +175,12 @@ struct Segment {
     mutating func setExpiry(_ expiry: Int64, of document: Int) {
         documents[document].expiry = expiry
         nextExpiry = min(nextExpiry, expiry)
+    }
+
+    /// Call it once for each document.
+    mutating func setWeight(_ weight: Int, of document: Int) {
+        documents[document].weight = UInt32(weight)
+        currentWeight += weight
     }
 
     /// Adds a document without values, and returns its number. The key must have no current document.

@@ -70,7 +70,13 @@ extension QueryParser {
 
     private mutating func tags(_ number: Int?) throws(SearchError) -> Clause {
         var values: [(text: [UInt8], kind: TermPattern.Kind)] = []
-        repeat { values.append(try tag()) } while scanner.take("|")
+        repeat {
+            tagCount += 1
+            guard tagCount <= SearchLimits.tagsMax else {
+                throw SearchError("The query has more than \(SearchLimits.tagsMax) tags")
+            }
+            values.append(try tag())
+        } while scanner.take("|")
         try scanner.expect("}")
         guard try isUsable(number, as: "TAG"), let number,
             case .tag(_, let isCaseSensitive) = definition.attributes[number].kind

@@ -21,6 +21,8 @@ struct QueryParser {
     var nearest: (query: VectorQuery, count: Int)?
     /// The TEXT fields that words must be in, by attribute; nil for all.
     var scope: [Bool]?
+    /// The values within `{...}` so far.
+    var tagCount = 0
     private let parameters: [[UInt8]: [UInt8]]
     private var stemmer: Stemmer?
     private var (depth, clauseCount) = (0, 0)

@@ -20,7 +20,9 @@ public struct QueryScanner {
 
     public var syntaxError: SearchError {
         let near = Array(text[min(at, text.count)...].prefix(20))
-        return SearchError("Syntax error at offset \(at) near \(near.excerpt)")
+        let hint =
+            parameters == nil && text.contains { "$=".utf8.contains($0) } ? "; try DIALECT 2" : ""
+        return SearchError("Syntax error at offset \(at) near \(near.excerpt)\(hint)")
     }
 
     /// Whether the next byte is one of these.

@@ -29,6 +29,8 @@ public struct Selection {
     /// Names of attributes, fields, paths or distances.
     public var loads: [[UInt8]] = []
     public var loadsAll = false
+    /// The rows that get their content even if the request asks for none.
+    public var contentKeys: [[UInt8]] = []
     /// Whether numbers are loaded as numbers, and not as text.
     public var isTyped = false
     /// Those of the whole index, if the plan `needsStatistics`.
@@ -56,7 +58,10 @@ public struct Selection {
         case "DIALECT": dialect = try words.integer(for: option, in: 1...4)
         case "LANGUAGE": language = try Language(try words.string(for: option))
         case "INFIELDS": fields = Array(try words.list(for: option))
-        case "INKEYS": keys = Array(try words.list(for: option))
+        case "INKEYS":
+            keys = Array(try words.list(for: option))
+            // An empty filter matches nothing.
+            if keys.isEmpty { filters.append([]) }
         case "INORDER": isInOrder = true
         case "SLOP":
             let given = try words.integer(for: option, in: -1...Int.max)
@@ -81,7 +86,9 @@ public struct Selection {
     public var encoded: [UInt8] {
         var bytes = ByteBuffer()
         bytes.append(string: query)
-        for list in [filters, parameters, fields, keys, loads, sortBy.map { [$0] } ?? []] {
+        for list in [
+            filters, parameters, fields, keys, loads, contentKeys, sortBy.map { [$0] } ?? [],
+        ] {
             bytes.append(strings: list)
         }
         for flag in [
@@ -105,6 +112,7 @@ public struct Selection {
         fields = try reader.readStrings()
         keys = try reader.readStrings()
         loads = try reader.readStrings()
+        contentKeys = try reader.readStrings()
         sortBy = try reader.readStrings().first
         isVerbatim = try reader.readFlag()
         keepsStopwords = try reader.readFlag()

@@ -96,9 +96,12 @@ extension Value: Comparable, Hashable {
     public static func < (one: Value, other: Value) -> Bool { one.compare(to: other) < 0 }
 
     public func hash(into hasher: inout Hasher) {
+        // Unequal values must never collide, or their combinations in a GROUPBY would, too.
+        hasher.combine(typeOrder)
         switch self {
         case .null: break
-        case .number(let number), .numeral(let number, _): hasher.combine(number.isNaN ? 0 : number)
+        case .number(let number), .numeral(let number, _):
+            hasher.combine(number.isNaN ? nil : number)
         case .text(let text): hasher.combine(text)
         case .list(let values): hasher.combine(values)
         }

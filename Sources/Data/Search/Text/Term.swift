@@ -58,7 +58,7 @@ struct TermPattern {
             if let term = terms.find(bytes.span, hash: hash) { body(term) }
             return
         }
-        try work.charge(8 * terms.count + terms.textBytes)
+        try work.charge((kind == .infix ? 35 : 10) * terms.count + terms.textBytes)
         let wanted = bytes.span
         let part = wanted.extracting(droppingFirst: TermSpace.headerBytes)
         for number in 0..<terms.count {

@@ -33,6 +33,13 @@ public enum Words {
         return at < text.count
     }
 
+    /// Moves `at` behind the word that starts there.
+    static func skipWord(in text: Span<UInt8>, _ at: inout Int) {
+        while at < text.count, isPartOfWord(text[at]) || isEscape(at: at, in: text) {
+            at += isPartOfWord(text[at]) ? 1 : 2
+        }
+    }
+
     /// Appends the word that starts at `at`, in lower case and without escapes, and moves `at` behind it.
     static func appendWord(in text: Span<UInt8>, _ at: inout Int, to word: inout ByteBuffer) {
         while at < text.count {

@@ -1,3 +1,5 @@
+internal import Access
+internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers
 internal import ClientTasks
@@ -69,12 +71,20 @@ extension Clients {
         _ spec: CommandSpec, _ router: inout Router, _ context: inout NodeContext
     ) -> NodeCommandStep? {
         let caller = SearchService.Caller(
-            user: userName(index), database: sessions[index].database,
+            user: userName(index),
+            builtInUser: sessions[index].login.isBuiltIn ? sessions[index].login.user : nil,
+            database: sessions[index].database,
             isInTransaction: sessions[index].pipeline.completing != nil)
         let (service, seed) = (searchService, context.random.next())
-        return run(
+        let step = run(
             index, service.task(for: command, request, spec, from: caller, seed: seed), &router,
             &context)
+        // A task that goes on was refused by an old catalog, and fetches the current one.
+        if let pattern = service.takeDeniedPattern(), case .done? = step {
+            let site: CallSite = caller.isInTransaction ? .multi : .toplevel
+            dispatcher.note(Denial(.key, pattern), at: site, of: &sessions[index], &context)
+        }
+        return step
     }
 
     /// The open cursors of FT.AGGREGATE, and the memory of their rows.

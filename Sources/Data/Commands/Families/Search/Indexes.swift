@@ -192,6 +192,9 @@ public enum Indexes {
 extension CommandContext {
     fileprivate var hasPrimaryCatalog: Bool { keyspace.ranges.first?.first.raw == 0 }
 
+    /// The number of secondary indexes in the group's catalog.
+    public var indexCount: Int { keyspace[IndexCatalog.self].entries.count }
+
     /// As in Redis, the indexes go with the keys of database 0.
     mutating func dropIndexes() {
         let (isPrimary, time) = (hasPrimaryCatalog, now)
@@ -200,7 +203,7 @@ extension CommandContext {
 
     /// The indexer, which is created as soon as the catalog has an index.
     public mutating func indexerIfNeeded() -> Indexer? {
-        if indexer == nil, !keyspace[IndexCatalog.self].entries.isEmpty { indexer = Indexer() }
+        if indexer == nil, indexCount > 0 { indexer = Indexer() }
         return indexer
     }
 
