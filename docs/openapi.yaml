@@ -1233,6 +1233,7 @@ components:
         tenants: { type: array, items: { $ref: '#/components/schemas/Tenant' }, description: Only if there are etcd tenants }
         archive: { $ref: '#/components/schemas/Archive' }
         standby: { $ref: '#/components/schemas/Standby' }
+        search: { $ref: '#/components/schemas/Search' }
         policy: { $ref: '#/components/schemas/Policy' }
         regions: { type: array, items: { $ref: '#/components/schemas/Region' } }
     Policy:
@@ -1261,6 +1262,15 @@ components:
         reason: { type: [string, 'null'], description: Why not }
         at_risk: { type: boolean, description: Whether its loss would stop a group under survive region }
         round_trips_usec: { type: object, additionalProperties: { type: integer }, description: To each other region that it reaches }
+    Search:
+      type: [object, 'null']
+      description: The secondary indexes. Null if there are none.
+      required: [indexes, bytes_max, building, warning]
+      properties:
+        indexes: { type: integer }
+        bytes_max: { type: integer, description: Their memory on the node that has the most }
+        building: { type: array, items: { type: string }, description: The nodes that are building one }
+        warning: { type: [string, 'null'] }
     Standby:
       type: [object, 'null']
       description: Null without standby-of.

@@ -28,6 +28,9 @@ extension ClusterStatus {
         if !atRisk.isEmpty, verdict != .unavailable {
             parts.append("would not survive the loss of region \(atRisk.joined(separator: " or "))")
         }
+        if let names = search?.building, !names.isEmpty {
+            parts.append("building search indexes on \(names.joined(separator: ", "))")
+        }
         if standby != nil { parts.append("a read-only standby") }
         if let archive, archive.warning != nil {
             parts.append(archive.isLagging ? "the archive lags" : "the archiver fails")
@@ -88,6 +91,7 @@ extension ClusterStatus {
         }
         if let warning = archive?.warning { lines.append(warning) }
         if let warning = standby?.warning { lines.append(warning) }
+        if let warning = search?.warning { lines.append(warning) }
         // A standby's tenants are imports until its promotion.
         return standby == nil ? lines + tenants.flatMap(\.warnings) : lines
     }
@@ -126,7 +130,7 @@ extension ClusterStatus {
             "nodes_until_copyset": JSON(nodesUntilCopyset), "growth": .string(growth),
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
             "groups": .array(groups.map(\.json)), "archive": archive?.json ?? .null,
-            "standby": standby?.json ?? .null,
+            "standby": standby?.json ?? .null, "search": search?.json ?? .null,
             "policy": policy?.json ?? .null, "regions": .array(regions.map(\.json)),
         ]
         return tenants.isEmpty

@@ -113,6 +113,8 @@ public struct ClusterStatus: Sendable {
     public let archive: ArchiveSummary?
     /// The same for `standby-of`.
     public let standby: StandbySummary?
+    /// The same for secondary indexes.
+    public let search: SearchSummary?
 
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
@@ -136,6 +138,7 @@ public struct ClusterStatus: Sendable {
         tenants = TenantSummary.all(in: replies.filter(\.reason.isEmpty))
         archive = ArchiveSummary(replies.filter(\.reason.isEmpty))
         standby = StandbySummary(replies.filter(\.reason.isEmpty))
+        search = SearchSummary(replies.filter(\.reason.isEmpty))
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
         let newestSettings = replies.map(\.settingsVersion).max() ?? 0
@@ -165,9 +168,10 @@ public struct ClusterStatus: Sendable {
             nodes.contains { $0.needsAttention || !$0.refusals.isEmpty } ? .degraded : .healthy)
     }
 
-    /// Whether all nodes are up and all voters are in sync, so that waiting would not add redundancy.
+    /// Whether all nodes are up and all voters are in sync and have their indexes, so that waiting would not add redundancy.
     public var isSettled: Bool {
         groups.allSatisfy(\.isSettled) && !nodes.contains(where: \.needsAttention)
+            && search?.building.isEmpty != false
     }
 
     /// Whether any one node can be stopped now without making a group unavailable. Never with fewer than three

@@ -104,6 +104,8 @@ public struct NodeStatus: Sendable {
     private(set) var archive: [String: String] = [:]
     /// The same for `INFO standby`.
     private(set) var standby: [String: String] = [:]
+    /// Its secondary indexes; empty if it has none.
+    private(set) var search: [String: String] = [:]
     /// The placement policy; empty if no node has a region and no policy is set.
     private(set) var policy: [String: String] = [:]
     /// In microseconds, to each region that it reaches.
@@ -190,6 +192,7 @@ public struct NodeStatus: Sendable {
         case "policy": policy = line
         case "archive": archive = line
         case "standby": standby = line
+        case "search": search = line
         case "notice": notices[number] = line.text("text")
         case "tenant": tenants[line.text("name")] = line.compactMapValues { Int($0) }
         default: break

@@ -13,6 +13,8 @@ public struct LivenessPing: Equatable, Sendable {
     public var priority = LivenessPing.usualPriority
     /// The sender is still loading its snapshots, and would be unable to serve as a leader.
     public var isLoading = false
+    /// The sender is building secondary indexes, and as a leader would keep queries waiting. Only a hint.
+    public var isIndexing = false
 
     /// The priority of a node that sets none.
     public static let usualPriority = 100
@@ -23,6 +25,7 @@ public struct LivenessPing: Equatable, Sendable {
     /// `u8 1 | u8 version | u16 sender | u16 priority + 1, or 0 | u16 flags | u64 boot, time, sequence`.
     public static let encodedBytes = 32
     fileprivate static let loadingFlag: UInt32 = 1 << 16
+    fileprivate static let indexingFlag: UInt32 = 1 << 17
 
     public init(sender: NodeID, boot: UInt64, sendTime: Instant, sequence: UInt64) {
         self.sender = sender
@@ -86,7 +89,9 @@ public enum LivenessMessage: Equatable, Sendable {
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .ping(let ping):
-            let flags = ping.isLoading ? LivenessPing.loadingFlag : 0
+            let flags =
+                (ping.isLoading ? LivenessPing.loadingFlag : 0)
+                | (ping.isIndexing ? LivenessPing.indexingFlag : 0)
             Self.encodeHead(1, ping.sender, UInt32(ping.priority + 1) | flags, into: &buffer)
             buffer.append(littleEndian: ping.boot)
             buffer.append(littleEndian: ping.sendTime.nanoseconds)
@@ -134,6 +139,7 @@ public enum LivenessMessage: Equatable, Sendable {
             let priority = Int(extra & 0xFFFF)
             if priority > 0 { ping.priority = min(priority - 1, LivenessPing.priorityMax) }
             ping.isLoading = extra & LivenessPing.loadingFlag != 0
+            ping.isIndexing = extra & LivenessPing.indexingFlag != 0
             message = .ping(ping)
         case 2:
             var pong = LivenessPong(

@@ -141,6 +141,7 @@ public final class PairLiveness: Sendable {
 
     private let ownPriority = Atomic(LivenessPing.usualPriority)
     private let ownLoading = Atomic(false)
+    private let ownIndexing = Atomic(false)
     let slackNanoseconds = Atomic<Int64>(0)
     let distanceNanoseconds = Atomic<Int64>(0)
     let state: Mutex<State>
@@ -180,8 +181,8 @@ public final class PairLiveness: Sendable {
         var dates: PeerDates?
         /// Its leader priority, from its pings.
         var priority = LivenessPing.usualPriority
-        /// Whether its newest ping said that it is loading.
-        var isLoading = false
+        /// Whether its newest ping said that it is loading, or indexing.
+        var isLoading = false, isIndexing = false
         /// When the peer link went down; nil while it is up or was never reported.
         var linkDownSince: Instant?
         /// From a ping until its pong; statistics only.
@@ -258,6 +259,19 @@ public final class PairLiveness: Sendable {
         }
     }
 
+    /// Whether this node is building secondary indexes; sent in its pings.
+    public var isIndexing: Bool {
+        get { ownIndexing.load(ordering: .relaxed) }
+        set { ownIndexing.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Whether `peer` was building secondary indexes when it sent its newest ping.
+    public func isIndexing(_ peer: NodeID) -> Bool {
+        state.withLock { state in
+            state.position(of: peer).map { state.peers[$0].isIndexing } ?? false
+        }
+    }
+
     /// How long `peer` took to reply to pings.
     public func roundTrips(to peer: NodeID) -> LatencyHistogram {
         state.withLock { state in
@@ -271,6 +285,7 @@ public final class PairLiveness: Sendable {
         guard var ping = plainPing(to: peer, now: now) else { return nil }
         ping.priority = priority
         ping.isLoading = isLoading
+        ping.isIndexing = isIndexing
         return ping
     }
 
@@ -374,6 +389,7 @@ public final class PairLiveness: Sendable {
             if let known = state.peers[at].boot, ping.boot < known { return nil }
             state.peers[at].priority = ping.priority
             state.peers[at].isLoading = ping.isLoading
+            state.peers[at].isIndexing = ping.isIndexing
             if state.peers[at].boot != ping.boot {
                 if state.peers[at].boot != nil {
                     // L3 (c): the process that got the promises is dead, and its leases with it.

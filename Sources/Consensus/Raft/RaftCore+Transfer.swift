@@ -4,7 +4,7 @@ public import Bytes
 
 extension RaftCore {
     /// Begins to transfer leadership to `target`, or to the healthy follower that is most caught
-    /// up. Until the transfer ends, proposals are refused and no lease holds. It ends with a new
+    /// up, preferably one that is not indexing. Until the transfer ends, proposals are refused and no lease holds. It ends with a new
     /// leader, or fails after the pair's timeout (`RaftEffects.transferFailed`). Returns whether
     /// it began.
     @discardableResult
@@ -22,6 +22,9 @@ extension RaftCore {
     private func successor(
         _ wanted: NodeID?, now: Instant, liveness: PairLiveness
     ) -> NodeID? {
+        func rank(_ follower: Progress) -> (Int, LogIndex) {
+            (liveness.isIndexing(follower.id) ? 0 : 1, follower.match)
+        }
         var best: Progress?
         for follower in progress where follower.linkUp && follower.state != .snapshot {
             if let wanted, follower.id != wanted { continue }
@@ -31,7 +34,7 @@ extension RaftCore {
             guard liveness.isUp(follower.id, now: now) else { continue }
             // Its log may be complete, but the group would stand still until it has its state.
             guard !liveness.isLoading(follower.id) else { continue }
-            if let best, follower.match <= best.match { continue }
+            if let best, rank(follower) <= rank(best) { continue }
             best = follower
         }
         return best?.id

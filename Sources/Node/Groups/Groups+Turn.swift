@@ -310,6 +310,10 @@ extension Groups {
         if context.liveness.isLoading != snapshots.isLoading {
             context.liveness.isLoading = snapshots.isLoading
         }
+        // A replica that builds an index is never quiescent.
+        var isIndexing = false
+        for group in replicas.active where replicas[group].isBuildingIndexes { isIndexing = true }
+        if context.liveness.isIndexing != isIndexing { context.liveness.isIndexing = isIndexing }
     }
 
     /// Hands the host this turn's WAL batch, and the commands for its other threads.

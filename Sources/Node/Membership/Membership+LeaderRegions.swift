@@ -40,7 +40,7 @@ extension Membership {
             }.map(\.id)
             for node in better where caughtUp.contains(node) {
                 guard let at = peers.index(of: node), let since = peers[at].watch.wellSince,
-                    since + LeaderReturn.delay <= now,
+                    since + LeaderReturn.delay <= now, !moment.liveness.isIndexing(node),
                     control.transferLeadership(in: group, to: node, moment)
                 else { continue }
                 leaderReturns[group]?.attemptAt = now + LeaderReturn.delay

@@ -50,14 +50,15 @@ extension Membership {
         }
     }
 
-    /// Whether a follower is a voter, is nearly caught up, and has been healthy for long enough under this leader. The
-    /// same period acts as the cool-down between transfers.
+    /// Whether a follower is a voter, is nearly caught up, could serve queries, and has been healthy for long enough under
+    /// this leader. The same period acts as the cool-down between transfers.
     func canTakeOver(
         _ follower: FollowerStatus, _ group: GroupID, _ moment: Moment,
         _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers
     ) -> Bool {
         guard let since = replicas[group].core.leadsSince, let at = peers.index(of: follower.id),
-            peers.isCalm(at, since: since, now: moment.now)
+            peers.isCalm(at, since: since, now: moment.now),
+            !moment.liveness.isIndexing(follower.id)
         else { return false }
         let inTransit = replicas[group].core.entriesInTransit(
             to: follower.id, now: moment.now, liveness: moment.liveness)

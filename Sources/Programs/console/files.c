@@ -74,6 +74,9 @@ static const unsigned char settings_js[] = {
 static const unsigned char etcd_js[] = {
 #embed "web/etcd.js"
 };
+static const unsigned char indexes_js[] = {
+#embed "web/indexes.js"
+};
 
 #define FILE(base, extension) {#base "." #extension, base##_##extension, sizeof base##_##extension}
 
@@ -102,6 +105,7 @@ static const ConsoleFile files[] = {
     FILE(terminal, js),
     FILE(settings, js),
     FILE(etcd, js),
+    FILE(indexes, js),
 };
 
 int skein_console_file_count(void) { return sizeof files / sizeof files[0]; }

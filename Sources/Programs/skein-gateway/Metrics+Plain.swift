@@ -181,6 +181,16 @@ extension Metrics {
             "regions_at_risk", "skein_regions_at_risk",
             "Regions whose loss would stop a group under survive region"),
 
+        Row("search_number_of_indexes", "redis_search_number_of_indexes", "Secondary indexes"),
+        Row(
+            "search_used_memory_indexes", "redis_search_used_memory_indexes_bytes",
+            "Memory of the node's secondary indexes"),
+        Row(
+            "search_building_replicas", "skein_search_building_replicas",
+            "Replicas on this node that are building an index"),
+        Row("search_cursors", "skein_search_cursors", "Open cursors of FT.AGGREGATE"),
+        Row("search_used_memory_cursors", "skein_search_cursor_bytes", "Memory of their rows"),
+
         Row("archive_enabled", "skein_archive_enabled", "Whether archive-url is set"),
         Row(
             "archive_lag_ms", "skein_archive_lag_seconds",

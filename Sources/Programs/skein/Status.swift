@@ -151,6 +151,11 @@ struct Status: ParsableCommand {
         if let policy = status.policy { lines.append(policy.line) }
         if let archive = status.archive { lines.append(archive.line) }
         if let standby = status.standby { lines.append(standby.line) }
+        if let search = status.search {
+            lines.append(
+                "search indexes: \(search.count), with up to \(FileSize(search.bytesMax)) of memory on a node"
+            )
+        }
         lines += status.remedies
         for node in status.nodes {
             guard let problem = node.storage.flatMap({ storageProblems[$0.status] }) else {

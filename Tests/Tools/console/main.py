@@ -1,11 +1,11 @@
 """Uses the console in headless Chromium, the admin API, watches, traces and the command line, on real nodes."""
 
 from .. import trials
-from . import admin, archive, browsing, checklist, commandline, editing, finding, history, regions, tenants, tracing, watching
+from . import admin, archive, browsing, checklist, commandline, editing, finding, history, indexes, regions, tenants, tracing, watching
 from .support import Site
 
 # They register the trials.
-MODULES = admin, archive, browsing, checklist, commandline, editing, finding, history, regions, tenants, tracing, watching
+MODULES = admin, archive, browsing, checklist, commandline, editing, finding, history, indexes, regions, tenants, tracing, watching
 
 
 def main():

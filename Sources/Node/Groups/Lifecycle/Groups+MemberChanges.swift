@@ -140,7 +140,8 @@ extension Groups {
     ) -> Bool {
         if replicas[group].core.isTransferring { return true }
         let moment = context.moment
-        for heir in wanted
+        func isIndexing(_ node: NodeID) -> Bool { moment.liveness.isIndexing(node) }
+        for heir in wanted.filter({ !isIndexing($0) }) + wanted.filter(isIndexing)
         where replicas[group].core.members.voters.contains(heir) && peers.isLinked(heir) {
             guard replicas[group].transferLeadership(to: heir, moment) else { continue }
             context.log(

@@ -8,6 +8,7 @@ import {data} from "./data.js";
 import {badge, button, h, icon, update} from "./dom.js";
 import {etcdPage} from "./etcd.js";
 import {eventPage} from "./events.js";
+import {indexPage} from "./indexes.js";
 import {load} from "./load.js";
 import {overview} from "./overview.js";
 import {backupPage, settings} from "./settings.js";
@@ -23,10 +24,11 @@ const PAGES = [
   ["Backups", backupPage, "M3 4h18v5H3zM5 9v11h14V9M10 13h4"],
   ["Settings", settings, "M4 7h9M17 7h3M4 17h3M11 17h9M13 4h4v6h-4zM7 14h4v6H7z"],
   ["Events", eventPage, "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18zM12 7v5l3 3"],
-  ["etcd", etcdPage, "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5"],
+  ["etcd", etcdPage, "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5", "tenants"],
+  ["Indexes", indexPage, "M10.5 4a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13zM15.5 15.5L21 21", "search"],
 ];
-// A cluster without tenants has no use for the last one.
-const offeredPages = () => status.value?.tenants || location.hash.startsWith("#etcd") ? PAGES : PAGES.slice(0, -1);
+// The last ones are of use only if the status has their field.
+const offeredPages = () => PAGES.filter(([title, , , field]) => !field || status.value?.[field] || location.hash.startsWith(`#${title.toLowerCase()}`));
 const app = document.getElementById("app");
 // Undefined until the gateway has said who we are; null if it wants a login.
 let user, problem = "", usesToken = false, isDrawingDue = false;
@@ -92,7 +94,7 @@ function frame() {
   document.title = `${title} · ${report && report.verdict !== "healthy" ? `${report.verdict} · ` : ""}Skein`;
   return [
     h("nav", {"aria-label": "Pages"}, brand(), offeredPages().map(([each, , path], at) =>
-      h("a", {href: `#${each.toLowerCase()}`, "aria-current": each === title && "page", "aria-keyshortcuts": at + 1}, icon(path), h("span", each), h("kbd", at + 1)))),
+      h("a", {href: `#${each.toLowerCase()}`, "aria-current": each === title && "page", "aria-keyshortcuts": at < 9 && at + 1}, icon(path), h("span", each), at < 9 && h("kbd", at + 1)))),
     h("div.page",
       h("header.top", h("h1", title),
         busy && h("a.wide", {href: busy.title === "backup" ? "#backups" : "#topology"}, badge(`${busy.title}: ${Math.floor(100 * busy.done / busy.total)} %`, "info")),
@@ -126,7 +128,7 @@ events.addEventListener("login", () => {
 for (const name of ["hashchange", "resize", "visibilitychange"]) addEventListener(name, changed);
 addEventListener("keydown", event => {
   if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest("input, textarea, select, dialog")) return;
-  if (offeredPages()[event.key - 1]) location.hash = PAGES[event.key - 1][0].toLowerCase();
+  if (offeredPages()[event.key - 1]) location.hash = offeredPages()[event.key - 1][0].toLowerCase();
   if (event.key === "/" && document.getElementById("search")) {
     event.preventDefault();
     document.getElementById("search").focus();

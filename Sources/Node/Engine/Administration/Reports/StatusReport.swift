@@ -11,7 +11,7 @@ internal import Replication
 internal import Tiering
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what
-/// the node knows first-hand (`self`, `replica`, `reader`, `region`, `notice`, `archive` and `tenant` lines) from its possibly
+/// the node knows first-hand (`self`, `replica`, `reader`, `region`, `notice`, `archive`, `search` and `tenant` lines) from its possibly
 /// stale map (`member`, `group` and `policy` lines).
 enum StatusReport {
     typealias Line = ClusterReport.Line
@@ -89,6 +89,15 @@ enum StatusReport {
         if let standby = InfoReport.standbyFields(engine) {
             lines.append(
                 Line(texts: [("kind", "standby")] + standby.texts, numbers: standby.numbers))
+        }
+        let indexes = InfoReport.indexes(engine)
+        if indexes.count > 0 {
+            let numbers = [
+                ("indexes", indexes.count), ("bytes", indexes.bytes),
+                ("building", indexes.building),
+                ("full", engine.context.capacity.memory.hasSpaceForIndexes ? 0 : 1),
+            ]
+            lines.append(Line(texts: [("kind", "search")], numbers: numbers))
         }
         for (name, fields) in InfoReport.tenantMetrics(engine) {
             lines.append(Line(texts: [("kind", "tenant"), ("name", name)], numbers: fields))
