@@ -32,6 +32,8 @@ public final class RDBExport {
     }
 
     public var totals: RDBTotals { converter.totals }
+    /// The secondary indexes, which the file lacks.
+    public private(set) var indexCount = 0
 
     /// Call this after the last snapshot.
     public func finish() {
@@ -41,6 +43,7 @@ public final class RDBExport {
 
     /// All groups have the same libraries, so only the first call writes them.
     func write(librariesOf context: borrowing CommandContext) {
+        indexCount = max(indexCount, context.indexCount)
         guard !hasLibraries else { return }
         hasLibraries = true
         let records = context.libraryRecords

@@ -58,6 +58,37 @@ def all_types_through_flushes_and_kills(site):
 
 
 @trial
+def search_indexes(site):
+    primary, standby, writer, reader = pair(site)
+
+    def change(*lines):
+        same([reply for line in lines if isinstance(reply := writer(line), Error)], [])
+        catch_up(writer, reader)
+
+    def found(client, index):
+        return client("FT.SEARCH", index, "@n:[2 2]", "NOCONTENT")
+
+    change("HSET a:1 n 1", "HSET a:2 n 2 m x", "HSET b:2 n 2", "FT.CREATE a PREFIX 1 a: SCHEMA n NUMERIC", "FT.CREATE b PREFIX 1 b: SCHEMA n NUMERIC", "FT.ALIASADD x a")
+    same([found(reader, "x"), found(reader, "b")], [[1, b"a:2"], [1, b"b:2"]])
+    assert "READONLY" in reader("FT.DROPINDEX a")
+    change("FT.ALTER a SCHEMA ADD m TAG", "FT.ALIASUPDATE x b")
+    same([reader("FT.SEARCH a @m:{x} NOCONTENT"), found(reader, "x")], [[1, b"a:2"], [1, b"b:2"]])
+    # The primary's indexes outlive a flush of its keys in another database.
+    change("SWAPDB 0 1", "SELECT 1", "FLUSHDB", "SELECT 0", "SWAPDB 0 1", "HSET b:3 n 2", "FT.DROPINDEX a")
+    same([reader("FT._LIST"), found(reader, "x")], [[b"b"], [1, b"b:3"]])
+    os.kill(helpers(standby)[0], signal.SIGKILL)
+    change("FLUSHALL", "FT.CREATE x SCHEMA n NUMERIC", "HSET c n 2")
+    same(found(site.client(site.restored().port), "x"), [1, b"c"], "a restore from the archive")
+    empty = site.cluster(count=1)
+    output = site.run("restore", "--archive", site.storage.url, "--at", "latest", "--keys", "*", "--into", "127.0.0.1:%d" % empty.port)
+    assert 'not restored: "FT.CREATE" "x" "SCHEMA" "n" "NUMERIC"' in output, output
+    assert "lacks the cluster's 1 search indexes" in site.run("export", site.path("dump.rdb"), "-p", primary.port)
+    site.run("promote", "-p", standby.port)
+    same([reader("FT._LIST"), found(reader, "x")], [[b"x"], [1, b"c"]])
+    assert "search indexes: 1, with up to" in site.run("status", "-p", standby.port, code=None)
+
+
+@trial
 def stream_state(site):
     """Producers and released entries, of a stream that is sent whole and of one that is sent in pieces and edits."""
     _, _, writer, reader = pair(site)

@@ -52,7 +52,9 @@ extension DumpReader {
 
     /// Skips a module's fields and their end.
     @_lifetime(self: copy self)
-    mutating func skipModuleData() throws(DecodeError) {
+    mutating func skipModuleData(strings visit: (Span<UInt8>) -> Void = { _ in })
+        throws(DecodeError)
+    {
         var text = ByteBuffer()
         while true {
             switch ModuleTag(rawValue: try readNumber()) {
@@ -60,7 +62,9 @@ extension DumpReader {
             case .signed, .unsigned: _ = try readNumber()
             case .float: try skip(4)
             case .double: try skip(8)
-            case .string: try readString(into: &text)
+            case .string:
+                try readString(into: &text)
+                visit(text.readable)
             case nil: throw .invalid("module data")
             }
         }

@@ -56,8 +56,8 @@ public struct RDBReader {
     public private(set) var offset = 9
     /// The auxiliary field `repl-stream-db`: the database in which a replication stream begins.
     public private(set) var streamDatabase = 0
-    /// Whether definitions of search indexes were skipped.
-    public private(set) var hasSearchIndexes = false
+    /// The first 100,000 short strings in the definitions of search indexes, which are skipped. They include the aliases.
+    public private(set) var searchNames: Set<[UInt8]> = []
 
     /// Reads the header.
     public init(_ file: Span<UInt8>) throws(Failure) {
@@ -144,10 +144,12 @@ public struct RDBReader {
                 return .success(.library(text.copyBytes()))
             // Redis 8 writes this for its bundled modules even if no key uses them.
             case .moduleData:
-                if try reader.readModuleID().name == "ft_index0", Self.hasIndexes(reader) {
-                    hasSearchIndexes = true
+                let isSearch = try reader.readModuleID().name == "ft_index0"
+                try reader.skipModuleData { text in
+                    guard isSearch, text.count <= 1025, searchNames.count < 100_000 else { return }
+                    // RediSearch saves the terminating zero, too.
+                    searchNames.insert(Array(text.copied.prefix { $0 != 0 }))
                 }
-                try reader.skipModuleData()
             case .metadata:
                 guard dialect == .redis else {
                     return .failure(Failure(description: "it was written during a slot migration"))
@@ -171,17 +173,6 @@ public struct RDBReader {
                 }
             }
         }
-    }
-
-    /// The first field says when the data was saved, and the second is the number of indexes.
-    private static func hasIndexes(_ reader: DumpReader) -> Bool {
-        var reader = reader
-        do {
-            try reader.expect(.unsigned)
-            _ = try reader.readNumber()
-            try reader.expect(.unsigned)
-            return try reader.readNumber() > 0
-        } catch { return false }
     }
 
     private func readKey(

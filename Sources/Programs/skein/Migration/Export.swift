@@ -141,6 +141,9 @@ struct Export: ParsableCommand {
         export.finish()
         if let failure { throw failure }
         try output.sync()
+        if export.indexCount > 0 {
+            say("warning: the file lacks the cluster's \(export.indexCount) search indexes")
+        }
         return export.totals
     }
 }

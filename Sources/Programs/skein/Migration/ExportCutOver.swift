@@ -64,10 +64,11 @@ struct ExportCutOver {
         say(
             "stopping the cluster's writes; if this is interrupted, run it again, or CONFIG SET import-mode no"
         )
-        let (position, count): (Position, Int)
+        let (position, count, indexes): (Position, Int, [IndexDeclaration])
         do {
             try cluster.setImportMode(true)
             (position, count) = try verify()
+            indexes = try cluster.indexes()
             try cluster.confirm()
         } catch {
             throw reopen(after: "\(error)", unless: wasStopped)
@@ -94,12 +95,25 @@ struct ExportCutOver {
         if fence?.elements.last?.bytes == Array("1000".utf8) {
             try replica.call(["CONFIG", "SET", "min-replicas-to-write", "0"])
         }
+        try create(indexes)
         say("compared \(count) keys: all equal")
         say(
             "cut over: writes were stopped for \(now() - stoppedAt) ms. Point your applications at \(server.product) now."
         )
         say("Skein refuses writes until CONFIG SET import-mode no.")
         return count
+    }
+
+    /// The replication stream has no definitions, because a server without the `FT.*` commands could not follow it.
+    private func create(_ indexes: [IndexDeclaration]) throws {
+        for index in indexes {
+            let commands =
+                [index.creation] + index.aliases.map { words("FT.ALIASUPDATE") + [$0, index.name] }
+            guard let error = try replica.call(all: commands).compactMap(\.errorText).first else {
+                continue
+            }
+            say("warning: the search index \(quoted(key: index.name)) is not copied: \(error)")
+        }
     }
 
     private func reopen(after reason: String, unless wasStopped: Bool) -> Refusal {

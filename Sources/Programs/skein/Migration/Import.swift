@@ -33,7 +33,7 @@ struct Import: ParsableCommand {
     @Option(help: "For an etcd: the tenant to fill, if not the one named default.")
     var tenant: String?
 
-    @Flag(help: "Delete the keys that the cluster has already.")
+    @Flag(help: "Delete the keys and search indexes that the cluster has already.")
     var flush = false
 
     @Flag(help: "For a file: keep the keys that the cluster has, except those of the same names.")
@@ -41,7 +41,7 @@ struct Import: ParsableCommand {
 
     @Flag(
         help:
-            "Leave out keys of module types and of databases above 15, and libraries of functions that Skein refuses."
+            "Leave out keys of module types and of databases above 15, and the libraries of functions and search indexes that Skein refuses."
     )
     var skipUnsupported = false
 
@@ -167,6 +167,11 @@ struct Import: ParsableCommand {
         try loader.finish()
         try target.end()
         survey.print()
+        if !survey.searchNames.isEmpty {
+            say(
+                "warning: search indexes are not imported from a file: create them with FT.CREATE, or import from the running server"
+            )
+        }
         say(
             "imported \(survey.keyCount - loader.expiredCount) keys in \(seconds(since: begun)) s"
                 + (loader.expiredCount > 0 ? "; \(loader.expiredCount) had expired" : ""))

@@ -76,14 +76,8 @@ final class Libraries {
     /// The code by name, from a reply to FUNCTION LIST.
     private static func codes(in reply: ParsedReply) -> [[UInt8]: [UInt8]] {
         var codes: [[UInt8]: [UInt8]] = [:]
-        for fields in reply.elements.map(\.elements) {
-            func value(_ name: String) -> [UInt8] {
-                stride(from: 1, to: fields.count, by: 2).first {
-                    fields[$0 - 1].bytes == Array(name.utf8)
-                }
-                .flatMap { fields[$0].bytes } ?? []
-            }
-            codes[value("library_name")] = value("library_code")
+        for library in reply.elements {
+            codes[library["library_name"].word] = library["library_code"].word
         }
         return codes
     }

@@ -29,6 +29,7 @@ final class LiveImport {
     private let command: Import
     private let target: ImportTarget
     private let libraries: Libraries
+    private let indexes: SourceIndexes
     private var links: [ReplicationLink] = []
     /// The links' servers.
     private var followed: [Source.Primary] = []
@@ -54,6 +55,7 @@ final class LiveImport {
         wantsCutOver = command.live.cutOver
         mayFlush = command.flush
         libraries = Libraries(target, skipsUnsupported: command.skipUnsupported)
+        indexes = SourceIndexes(target, skipsUnsupported: command.skipUnsupported)
     }
 
     func run() throws {
@@ -257,6 +259,8 @@ final class LiveImport {
         tell(
             "following \(source.product) at \(source.primaries.map(\.name).joined(separator: ", "))"
         )
+        // A refusal comes before anything is written.
+        try indexes.read(from: source)
         try connect(source, source.primaries.map { ($0, nil) })
         let (survey, files, starts) = try takeFiles()
         moves = source.isCluster ? SlotMoves(links, at: starts) : nil
@@ -281,6 +285,9 @@ final class LiveImport {
             }
         }
         mayFlush = false
+        // First, because an import that continues has no file to find the aliases in.
+        indexes.consider(aliases: survey.searchNames)
+        try indexes.reconcile(with: source)
         try load(files, upTo: starts)
         survey.print()
         tell("loaded \(survey.keyCount) keys in \(seconds(since: begun)) s")
@@ -334,6 +341,7 @@ final class LiveImport {
     @discardableResult
     private func apply(_ source: Source) throws -> Bool {
         var hasApplied = false
+        if indexes.isStale { try indexes.reconcile(with: source) }
         let limits = try moves?.limits(after: positions.map(\.offset), asking: writtenOffsets)
         if moves?.isOverfull == true { throw NeedsFullSync(reason: "too many keys have moved") }
         for at in positions.indices {
@@ -378,6 +386,12 @@ final class LiveImport {
         if batch.concernsAllKeys, source.isCluster {
             throw NeedsFullSync(reason: "a primary was flushed")
         }
+        // Only the stream names a new alias, so it is copied before the position moves on.
+        if indexes.consider(aliases: batch.aliases) {
+            try node.call(["UNWATCH"])
+            return true
+        }
+        if batch.changesIndexes || batch.concernsAllKeys { indexes.isStale = true }
         moves?.spareMovedKeys(in: &batch, of: at)
         for name in batch.unknown {
             guard command.skipUnsupported else {
@@ -498,8 +512,9 @@ final class LiveImport {
         // A pause that cannot be ended would outlast the cut-over.
         try control(source, ["CLIENT", "UNPAUSE"])
         try source.refresh()
-        // First, because a refused library ends the cut-over.
+        // First, because a refused library or index ends the cut-over.
         try catchUp(source)
+        try indexes.reconcile(with: source)
         var libraryCount = try libraries.reconcile(with: source)
         tell("comparing all keys")
         let comparison = Comparison(source, target)
@@ -521,6 +536,7 @@ final class LiveImport {
             comparison.suspects.formUnion(failedKeys)
             try comparison.recheck(repairs: true)
             libraryCount += try libraries.reconcile(with: source)
+            if indexes.isStale { try indexes.reconcile(with: source) }
         }
         var mayHaveResumed: Bool { now() - pausedAt >= Self.pauseMax - 1000 }
         do {
@@ -564,6 +580,9 @@ final class LiveImport {
         }
         if !libraries.leftOut.isEmpty {
             tell("libraries of functions that were left out: \(libraries.leftOut.count)")
+        }
+        if indexes.count + indexes.leftOut.count > 0 {
+            tell("search indexes: \(indexes.count) copied, \(indexes.leftOut.count) left out")
         }
         tell("cut over: writes were paused for \(pause) ms. Point your applications at Skein now.")
         guard !command.live.writersStopped else { return }

@@ -28,6 +28,10 @@ struct StreamBatch {
     private(set) var end: ImportState.Position
     /// Whether one of them flushes or swaps databases.
     private(set) var concernsAllKeys = false
+    /// Whether it changes the source's search indexes. Those commands are left out: see `SourceIndexes`.
+    private(set) var changesIndexes = false
+    /// The aliases that they name.
+    private(set) var aliases: Words = []
     /// The names of the commands that Skein does not have, and which were left out.
     private(set) var unknown: [String] = []
 
@@ -89,6 +93,12 @@ struct StreamBatch {
             at < command.count
                 ? String(decoding: command[at].prefix(32), as: UTF8.self).lowercased() : ""
         }
+        // Redis replicates most of these under internal names, such as FT._CREATEIFNX.
+        let name = word(0).filter { $0 != "_" }
+        if Self.indexCommands.contains(where: name.hasPrefix) {
+            if name.hasPrefix("ft.alias") { aliases += command.dropFirst().prefix(1) }
+            return changesIndexes = true
+        }
         var command = command
         switch word(0) {
         case "select": return end.database = Int(word(1)) ?? 0
@@ -147,6 +157,10 @@ struct StreamBatch {
         let start = texts[4...].contains("absttl") ? 0 : now(CLOCK_REALTIME)
         return LargeValue(key: key, value: value, expiry: life == 0 ? nil : start &+ life)
     }
+
+    private static let indexCommands = [
+        "ft.create", "ft.alter", "ft.drop", "ft.alias", "ft.internalupdate",
+    ]
 
     /// The options of XADD, with their arguments.
     private static let optionLengths = [

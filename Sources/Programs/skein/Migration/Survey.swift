@@ -9,7 +9,8 @@ struct Survey {
     private var types: [String: (keys: Int, bytes: Int)] = [:]
     private var expiringCount = 0
     private var libraryCount = 0
-    private var hasSearchIndexes = false
+    /// See `RDBReader.searchNames`.
+    private(set) var searchNames: Set<[UInt8]> = []
     /// By reason.
     private var unsupported: [String: (keys: Int, example: String)] = [:]
 
@@ -34,7 +35,7 @@ struct Survey {
                     }
                 }
                 try reader.verifyEnd(of: bytes)
-                if reader.hasSearchIndexes { hasSearchIndexes = true }
+                searchNames.formUnion(reader.searchNames)
                 return reader.streamDatabase
             }
         } catch {
@@ -89,11 +90,6 @@ struct Survey {
         }
         row("total", "\(keyCount)", "\(FileSize(bytes))")
         say("with an expiry: \(expiringCount); libraries of functions: \(libraryCount)")
-        if hasSearchIndexes {
-            say(
-                "warning: search indexes (ft_index0) are left out, because Skein has no FT commands"
-            )
-        }
         if !unsupported.isEmpty { say((["left out:"] + unsupportedLines).joined(separator: "\n")) }
     }
 }

@@ -5,6 +5,7 @@ import Glibc
 import JSONValue
 import Replay
 import Replication
+import Search
 import Store
 
 /// `skein restore --keys PATTERN --into HOST`: chooses keys of a replayed cluster for a `KeyWriter`.
@@ -55,6 +56,7 @@ final class KeyRestoration {
     }
 
     private let options: Options
+    private let target: ImportTarget
     private let writer: KeyWriter
     /// Nil matches all keys.
     private var pattern: Glob?
@@ -69,8 +71,9 @@ final class KeyRestoration {
         self.options = options
         let bytes = Array((options.keys ?? "").utf8)
         pattern = Glob.matchesAll(bytes.span) ? nil : Glob(bytes.span)
+        target = try ImportTarget(try options.member)
         writer = KeyWriter(
-            into: try ImportTarget(try options.member), replaces: options.replace,
+            into: target, replaces: options.replace,
             isDryRun: options.dryRun)
     }
 
@@ -83,6 +86,13 @@ final class KeyRestoration {
             }
         }
         try writer.flush()
+        progress.end()
+        // A flush has dropped them, too. But they may also have been dropped on purpose.
+        let present = Set((try? target.indexes())?.map(\.name) ?? [])
+        for index in replay.indexCatalog.declarations where !present.contains(index.name) {
+            let words = index.creation.map { String(decoding: $0, as: UTF8.self).debugDescription }
+            say("note: a search index is not restored: \(words.joined(separator: " "))")
+        }
     }
 
     private func restore(_ database: Int, of keyspace: borrowing Keyspace) throws {

@@ -5,6 +5,7 @@ import Commands
 import RESP
 import Replay
 import Replication
+import Search
 import Store
 import Tenants
 
@@ -19,6 +20,7 @@ final class StandbyCopy {
     /// What was last written.
     private var settingsVersion: UInt64?
     private var libraries: [[UInt8]]?
+    private var catalogVersion: UInt64?
     /// Whether the standby has the replay's cut.
     private(set) var isWritten = false
 
@@ -39,7 +41,9 @@ final class StandbyCopy {
 
     /// Whether the cluster has no data that a copy would destroy.
     static func isEmpty(_ target: ImportTarget) throws -> Bool {
-        let lists = try target.perform([words("FUNCTION", "LIST"), words("SKEIN.ETCD", "LIST")])
+        let lists = try target.perform([
+            words("FUNCTION", "LIST"), words("SKEIN.ETCD", "LIST"), words("FT._LIST"),
+        ])
         return try !target.hasKeys() && lists.allSatisfy { $0.elements.isEmpty }
     }
 
@@ -54,7 +58,10 @@ final class StandbyCopy {
         let groups = replay.dataGroups
         try write(try replay.map().settings)
         if let first = groups.first { try writeLibraries(of: first) }
+        // A flush drops the standby's indexes.
+        if case .flushed = keys.changes[0] { catalogVersion = nil }
         try keys.write(from: groups)
+        try write(replay.indexCatalog)
         try tenants.write(servingTenants)
         isWritten = true
     }
@@ -79,6 +86,13 @@ final class StandbyCopy {
         let pairs: Words = settings.values.flatMap { [Array($0.key.utf8), $0.value] }
         try target.perform([words("SKEIN.STANDBY", "ADOPT") + pairs])
         settingsVersion = settings.version
+    }
+
+    private func write(_ catalog: IndexCatalog) throws {
+        guard catalog.version != catalogVersion else { return }
+        catalogVersion = nil
+        try target.setIndexes(catalog.declarations)
+        catalogVersion = catalog.version
     }
 
     private func writeLibraries(of group: OfflineState) throws {

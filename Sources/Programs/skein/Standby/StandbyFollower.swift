@@ -111,7 +111,7 @@ final class StandbyFollower {
         if record.source.isEmpty {
             guard try StandbyCopy.isEmpty(target) else {
                 throw ArchiveError.refused(
-                    "this cluster has keys, functions or etcd tenants of its own; only an empty one can become a standby. To accept writes again: skein config set standby-of ''"
+                    "this cluster has keys, functions, indexes or etcd tenants of its own; only an empty one can become a standby. To accept writes again: skein config set standby-of ''"
                 )
             }
             record.source = reader.identity.cluster
