@@ -13,7 +13,7 @@ extension Scenario {
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
-        + documentScenarios + streamScenarios
+        + documentScenarios + searchScenarios + streamScenarios
         + importScenarios + applyScenarios + readerScenarios + mergeScenarios
         + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios

@@ -48,7 +48,7 @@ extension Scenario {
         options.spansGroups = true
         options.workloads = [
             .expiry, .multiKey, .once, .queue, .messages, .watch, .transfers, .stale, .cached,
-            .evictable, .changes,
+            .evictable, .changes, .search,
         ]
         options.client.think = .milliseconds(0) ... .milliseconds(40)
         // A group's tables take 270 KB.

@@ -66,7 +66,7 @@ extension Scenario {
         try stage.expect(try stage.awaitReplies(1) == [.null], "the read has failed")
     }
 
-    private static func slowApplying() -> SwarmOptions {
+    static func slowApplying() -> SwarmOptions {
         var options = threeNodes(lease: false)
         options.limits.applyBytesPerTurn = 1
         return options
@@ -74,7 +74,9 @@ extension Scenario {
 
     /// Hundreds of entries are committed at once, and a turn applies one of them. The leader freezes
     /// early, while a follower applies the last one and acknowledges it to its client.
-    private static func readBehindApply(_ stage: Stage) throws(ScenarioError) {
+    static func read(_ read: ClientCommand, behind write: ClientCommand, _ stage: Stage)
+        throws(ScenarioError) -> [ParsedReply]
+    {
         let leader = try stage.waitForLeader()
         let others = stage.others(than: leader)
         try stage.call(1, to: leader, ClientCommand("SET", "x", "old"))
@@ -87,7 +89,7 @@ extension Scenario {
             stage.send(1, ClientCommand("SET", "filler", "\(number)"))
             stage.pass(.microseconds(500))
         }
-        stage.send(2, ClientCommand("SET", "x", "new"))
+        stage.send(2, write)
         stage.pass(.milliseconds(20))
         guard let last = stage.reading(leader)?.lastIndex else { throw .broken("no leader") }
         for other in others {
@@ -101,12 +103,17 @@ extension Scenario {
         let behind = last - (stage.reading(leader)?.applied ?? last)
         try stage.require(behind > 100, "the leader had applied all but \(behind) entries")
         let reply = try stage.awaitReplies(2)
-        try stage.expect(reply == [.simple("OK")], "SET: \(reply.map(\.summary))")
+        try stage.expect(reply.first?.isError == false, "the write: \(reply.map(\.summary))")
         try stage.connect(3, to: leader)
-        stage.send(3, ClientCommand("GET", "x"))
+        stage.send(3, read)
         stage.thaw(leader)
         stage.met("entries that the leader had yet to apply", times: Int(behind))
-        let read = try stage.awaitReplies(3)
+        return try stage.awaitReplies(3)
+    }
+
+    private static func readBehindApply(_ stage: Stage) throws(ScenarioError) {
+        let read = try read(
+            ClientCommand("GET", "x"), behind: ClientCommand("SET", "x", "new"), stage)
         try stage.expect(
             read == [.bulk(Array("new".utf8))], "a stale read: \(read.map(\.summary))")
     }

@@ -202,6 +202,8 @@ public struct SwarmOptions: Sendable {
         }
         if later.happens(0.5) { workloads.append(.changes) }
         if later.happens(0.3) { workloads.append(.etcd) }
+        var indexes = SeededGenerator(seed: seed ^ 0x696E_6478)
+        if indexes.happens(0.4) { workloads.append(.search) }
         // Few reads of a run overlap. With 1, each that does sends the next ones to a follower.
         limits.busyReads = later.pick([1, 1, 3, limits.busyReads])
         var reads = SeededGenerator(seed: seed ^ 0x7265_6164)
@@ -428,7 +430,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch, transfers, stale, cached, evictable, changes, etcd
+        watch, transfers, stale, cached, evictable, changes, etcd, search
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -458,6 +460,7 @@ public enum WorkloadKind: CaseIterable, Sendable {
                 spansRegions: options.regionNames.count > 1)
         case .changes: ChangesWorkload()
         case .etcd: EtcdWorkload(options)
+        case .search: SearchWorkload(keys: 4, spansGroups: options.spansGroups)
         case .cached: CacheWorkload(keys: 3)
         case .evictable: EvictableWorkload(spansGroups: options.spansGroups)
         case .watch: WatchWorkload(keys: 2, spansGroups: options.spansGroups)
