@@ -78,14 +78,15 @@ def search_indexes(site):
     same([reader("FT._LIST"), found(reader, "x")], [[b"b"], [1, b"b:3"]])
     os.kill(helpers(standby)[0], signal.SIGKILL)
     change("FLUSHALL", "FT.CREATE x SCHEMA n NUMERIC", "HSET c n 2")
-    same(found(site.client(site.restored().port), "x"), [1, b"c"], "a restore from the archive")
+    with site.restored() as (restored, _):
+        same(found(restored, "x"), [1, b"c"], "a restore from the archive")
     empty = site.cluster(count=1)
-    output = site.run("restore", "--archive", site.storage.url, "--at", "latest", "--keys", "*", "--into", "127.0.0.1:%d" % empty.port)
+    output = site.run("restore", "--archive", site.storage.url, "--at", "latest", "--keys", "*", "--into", "127.0.0.1:%d" % empty.port).stdout
     assert 'not restored: "FT.CREATE" "x" "SCHEMA" "n" "NUMERIC"' in output, output
-    assert "lacks the cluster's 1 search indexes" in site.run("export", site.path("dump.rdb"), "-p", primary.port)
+    assert "lacks the cluster's 1 search indexes" in site.run("export", site.path("dump.rdb"), "-p", primary.port).stdout
     site.run("promote", "-p", standby.port)
     same([reader("FT._LIST"), found(reader, "x")], [[b"x"], [1, b"c"]])
-    assert "search indexes: 1, with up to" in site.run("status", "-p", standby.port, code=None)
+    assert "search indexes: 1, with up to" in site.run("status", "-p", standby.port, code=None).stdout
 
 
 @trial

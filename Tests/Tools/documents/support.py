@@ -26,7 +26,8 @@ def restart(cluster, *some):
 
 
 def elections(cluster):
-    return {line for line in cluster.log() if "role=candidate" in line}
+    """Without those of leadership transfers, which balancing starts in a new cluster."""
+    return {line for line in cluster.log() if "role=candidate" in line and "reason=transfer" not in line}
 
 
 def microseconds(pid, thread="*"):

@@ -18,13 +18,18 @@ def examples(site, groups):
     page = pathlib.Path(ROOT, "docs/search-libraries.md").read_text().replace("redis://localhost:6379", url)
     sections = {section.split("\n")[0]: re.findall(r"```python\n(.*?)```", section, re.S) for section in page.split("\n## ")[1:]}
     same([title for title in sections if sections[title]], LIBRARIES)
+    # mem0's RedisVL would download NLTK's stopwords.
+    stopwords = pathlib.Path(site.path("corpora/stopwords/english"))
+    stopwords.parent.mkdir(parents=True)
+    stopwords.write_text("the\n")
+    overlay = sysconfig.get_path("purelib", vars={"base": sys.prefix + "-mem0"})
+    for_mem0 = {"MEM0_TELEMETRY": "False", "MEM0_DIR": site.dir, "NLTK_DATA": site.dir, "PYTHONPATH": overlay}
     for title in LIBRARIES:
         python = sys.prefix + "-older/bin/python" if title in ("LlamaIndex", "mem0") else sys.executable
         script = pathlib.Path(site.path("example.py"))
         script.write_text("\n".join(sections[title]))
         try:
-            overlay = sysconfig.get_path("purelib", vars={"base": sys.prefix + "-mem0"})
-            run(python, script, env={"MEM0_TELEMETRY": "False", "MEM0_DIR": site.dir, "PYTHONPATH": overlay} if title == "mem0" else {})
+            run(python, script, env=for_mem0 if title == "mem0" else {})
         except AssertionError as failure:
             failures.append("%s: %s" % (title, str(failure)[-2500:]))
     assert not failures, "\n".join(failures)

@@ -9,7 +9,7 @@ from ..documents.support import Site
 from . import access, agreement, costs, faults, hostile, langgraph, libraries, lifecycle, redis_om, redis_py
 
 MODULES = access, agreement, costs, faults, hostile, langgraph, libraries, lifecycle, redis_om, redis_py  # they register the trials
-SHORT = "faults.*", "redis_om.*_16", "redis_py.*", "agreement.*", "libraries.*_16", "langgraph.*_16", "hostile.*_16", "lifecycle.*", "access.*"
+SHORT = "redis_om.*_1", "libraries.*_16", "faults.*_16", "redis_py.*_16", "agreement.*", "langgraph.*_16", "hostile.*_16", "lifecycle.*_16", "access.*_16"
 
 
 def main():

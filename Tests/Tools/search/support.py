@@ -64,7 +64,7 @@ def index_memory(client):
 
 
 def run_pytest(site, arguments, env, excluded):
-    """Returns the number of tests by outcome: "passed", "skipped", or the reason for their exclusion. `excluded` maps each reason to
+    """Returns the number of tests by outcome: "passed", or the reason for their skip or exclusion. `excluded` maps each reason to
     names of tests. These run too, and must fail, so that no exclusion outlives its reason."""
     report = site.path("report.xml")
     output = run(sys.executable, "-m", "pytest", "-q", "--tb=native", "-p", "no:cacheprovider", "-p", "no:langsmith_plugin", "--disable-warnings",
@@ -75,7 +75,7 @@ def run_pytest(site, arguments, env, excluded):
         name = test.get("name").removeprefix("test_")
         excuse = next((each for each in (name, name.split("[")[0]) if each in reasons), None)
         if len(test) == 0 or test[0].tag == "skipped":
-            counts["skipped" if len(test) else "passed"] += 1
+            counts["skip themselves (%s)" % test[0].get("message") if len(test) else "passed"] += 1
         elif excuse:
             counts[reasons[excuse]] += 1
             unused.discard(excuse)
