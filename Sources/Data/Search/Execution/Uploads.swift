@@ -5,7 +5,7 @@ struct Uploads {
 
     private var list: [(id: UInt64, bytes: [UInt8])] = []
 
-    var byteCount: Int { list.reduce(0) { $0 + $1.bytes.capacity } }
+    var byteCount: Int { list.reduce(0) { $0 + $1.bytes.count } }
 
     /// Offset 0 begins an upload. A part that does not continue it ends it.
     mutating func add(_ part: [UInt8], at offset: Int, of id: UInt64) {

@@ -65,7 +65,7 @@ struct TermTable {
 
     /// Keeps the memory of a small table.
     mutating func removeAll() {
-        guard slots.count <= 1024, text.capacity <= 64 << 10 else { return self = TermTable() }
+        guard slots.count <= 1024, text.count <= 64 << 10 else { return self = TermTable() }
         text.removeAll(keepingCapacity: true)
         entries.removeAll(keepingCapacity: true)
         for at in slots.indices { slots[at] = 0 }
@@ -94,8 +94,9 @@ struct TermTable {
 
 // An index is mostly arrays. If they doubled when they grow, a third of its memory would be unused.
 extension Array {
-    /// The size of its heap block.
-    var heapBytes: Int { capacity == 0 ? 0 : capacity * MemoryLayout<Element>.stride + 40 }
+    /// About the size of its heap block. Not by `capacity`, which depends on the allocator's state, since the engine must be
+    /// deterministic.
+    var heapBytes: Int { isEmpty ? 0 : count * MemoryLayout<Element>.stride + 40 }
 
     @inline(__always)
     mutating func reserveModestly(_ extra: Int) {
