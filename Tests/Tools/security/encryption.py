@@ -137,6 +137,8 @@ def backup_restore_and_recover(site):
     run(TOOL, "recover", members[0].dir, "--force", *option)
     members[0].lines.pop()
     same(members[0].start().ready().client()("DBSIZE"), b":400")
+    for node in new, merged, members[0]:
+        node.kill()
     same([path for path, data in files(site.directory).items() if MARKER in data], [])
 
 

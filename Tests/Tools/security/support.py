@@ -18,7 +18,7 @@ NOAUTH = b"-NOAUTH Authentication required."
 
 
 def files(directory):
-    """The contents of all files below a directory, by path."""
+    """The contents of all files below a directory, by path. Stop the nodes first, because they rename and delete files."""
     found = {}
     for folder, _, names in os.walk(directory):
         for name in names:
