@@ -154,6 +154,7 @@ private final class EdgeClient {
     let node: SingleNode
     private var session: SessionID
     private var sent = 0
+    private let setup = NumericEdgeTests.setup.map { $0.split(separator: " ").map(String.init) }
 
     init() throws {
         node = try SingleNode()
@@ -162,7 +163,6 @@ private final class EdgeClient {
 
     /// Sends the setup and a command, and expects one reply to each.
     func check(_ command: [String], turns: Int = 200) throws {
-        let setup = NumericEdgeTests.setup.map { $0.split(separator: " ").map(String.init) }
         // Not before every command, so that some work on what earlier ones left.
         let commands = (sent % 5 == 0 ? setup : []) + [command]
         sent += 1
@@ -171,15 +171,15 @@ private final class EdgeClient {
         node.send(text, session)
         var bytes: [UInt8] = []
         let last = Array("$\(mark.utf8.count)\r\n\(mark)\r\n".utf8)
-        for _ in 0..<turns where !bytes.suffix(last.count).elementsEqual(last) {
+        var turnsLeft = turns
+        while Array(bytes.suffix(last.count)) != last {
+            guard turnsLeft > 0 else { throw TestError.neverHappened("the reply to \(command)") }
+            turnsLeft -= 1
             node.turn()
             node.engine.writeOutput(of: session) { span in
                 for at in 0..<span.count { bytes.append(span[at]) }
                 return span.count
             }
-        }
-        guard bytes.suffix(last.count).elementsEqual(last) else {
-            throw TestError.neverHappened("the reply to \(command)")
         }
         var at = 0
         for _ in 0...commands.count { at = try end(of: bytes, from: at) }
