@@ -43,6 +43,20 @@ import Testing
         }
     }
 
+    @Test func `a check covers fewer keys if they are large`() throws {
+        let cluster = try EngineCluster.formed()
+        let client = try cluster.open(try #require(cluster.leader()))
+        for number in 0..<64 {
+            let command = "SETRANGE key:\(number) 299999 x\r\n"
+            try #require(cluster.expect(":300000\r\n", to: command, client) == nil)
+        }
+        let written = try #require(cluster.replica(0)).lastIndex
+        cluster.run(milliseconds: 40_000)
+        let checked = try #require(cluster.replica(0)).lastIndex
+        // Counted by keys alone, two passes would have ended after sixteen checks.
+        #expect(checked > written + 30)
+    }
+
     @Test(arguments: [true, false]) func `a replica that differs is found and rebuilt`(
         isLeader: Bool
     ) throws {

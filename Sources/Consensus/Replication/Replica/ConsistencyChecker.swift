@@ -36,6 +36,8 @@ public struct ConsistencyChecker {
     private static let keysPerCheck = 2000
     /// The same for all groups of a node together.
     private static let keysPerNode = 16_000
+    /// Approximate bytes that one check hashes. Groups often check in the same turn.
+    private static let bytesPerCheck = 256 << 10
     private static let slotsMax = 2048
 
     /// The entry that checks the next slice, if one is due. Call `noteProposed` when it is in the log.
@@ -54,9 +56,10 @@ public struct ConsistencyChecker {
             entriesInPass = 0
             isPassNeeded = false
         }
-        let end = endOfSlice(
-            from: nextSlot, upTo: last,
-            keysMax: min(Self.keysPerCheck, 1 + Self.keysPerNode / groups), state)
+        let keysMax = min(
+            Self.keysPerCheck, 1 + Self.keysPerNode / groups,
+            1 + Self.bytesPerCheck / averageKeyBytes(in: state.context.keyspace))
+        let end = endOfSlice(from: nextSlot, upTo: last, keysMax: keysMax, state)
         var payload = ByteBuffer()
         ConsistencyCheckPayload(firstSlot: nextSlot, slots: end - nextSlot).encode(into: &payload)
         slotAfterSlice = end > last ? first : end
@@ -73,6 +76,14 @@ public struct ConsistencyChecker {
         guard !state.isRetired, let slots = state.slots else { return false }
         return isPassNeeded || nextSlot != Int(slots.first.raw)
             || state.applied > passBeganAt + entriesInPass
+    }
+
+    /// At least 1. Slots do not know their sizes, so a slice is sized by this.
+    private func averageKeyBytes(in keyspace: borrowing Keyspace) -> Int {
+        var keys = 0
+        for database in 0..<Keyspace.databaseCount { keys += keyspace.keyCount(database) }
+        let bytes = keyspace.memoryBytes - keyspace.garbageBytes - keyspace.derivedBytes
+        return max(1, bytes / max(1, keys))
     }
 
     private func endOfSlice(
