@@ -183,7 +183,7 @@ let targets: [Target] = [
     pure("Sources/Data/Bloom", ["Store", "Bytes"]),
     pure(
         "Sources/Data/Search",
-        ["Documents", "Store", "Cluster", "RESP", "Bytes", "CSearch", heap]),
+        ["Documents", "Store", "Cluster", "RESP", "Bytes", "CSearch", "CSkein", heap]),
     pure("Sources/Data/Aggregation", ["Search", "RESP", "Bytes", "CSearch", heap]),
     pure(
         "Sources/Data/Commands",

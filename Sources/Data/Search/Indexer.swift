@@ -68,12 +68,16 @@ public final class Indexer {
     /// Does a slice of work, and renews the allowance of queries. Call it once per turn, outside speculative executions.
     ///
     /// - Parameters:
-    ///   - budget: in units of `Work`. Queries get half as much.
+    ///   - budget: for changed keys, in units of `Work`. Queries get an eighth as much.
+    ///   - building: limits and counts the work of scanning. It is separate, or a steady stream of writes would keep an
+    ///     index from being built.
     ///   - mayGrow: whether the node has memory for more documents.
     /// - Returns: whether it has freed the last of more than a megabyte of dropped segments.
-    public func maintain(_ keyspace: borrowing Keyspace, budget: Int, mayGrow: Bool) -> Bool {
+    public func maintain(
+        _ keyspace: borrowing Keyspace, budget: Int, building: inout Work, mayGrow: Bool
+    ) -> Bool {
         self.mayGrow = mayGrow
-        allowance = budget / 2
+        allowance = budget / 8
         follow(keyspace)
         var work = Work(budget: budget)
         if let segment = garbage.popLast() {
@@ -86,10 +90,8 @@ public final class Indexer {
             let index = active[(turn + offset) % active.count]
             index.readPending(from: keyspace, mayGrow: mayGrow, &work)
         }
-        // Half of the budget, but at least one step, or a steady stream of writes would keep an index from being built.
-        work = Work(budget: max(1, budget / 2 - work.spent))
-        let building = active.filter(\.isBuilding)
-        if !building.isEmpty { build(building[turn % building.count], keyspace, &work) }
+        let unbuilt = active.filter(\.isBuilding)
+        if !unbuilt.isEmpty { build(unbuilt[turn % unbuilt.count], keyspace, &building) }
         for index in active where index.isReady {
             index.settledBytes = index.heapBytes
             settledBytes += index.heapBytes
@@ -189,8 +191,8 @@ public final class Indexer {
             {
                 together.append(other)
             }
-            let next = keyspace.scan(from: ScanCursor(raw: start), in: 0, atLeast: 64) { handle in
-                work.spend(60 + 10 * together.count)
+            let next = keyspace.scan(from: ScanCursor(raw: start), in: 0, atLeast: 16) { handle in
+                work.spend(150 + 10 * together.count)
                 let (key, kind) = (keyspace.key(of: handle), keyspace.kind(of: handle))
                 for each in together
                 where each.definition.kind == kind && each.definition.covers(key) {

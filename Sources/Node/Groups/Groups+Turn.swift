@@ -51,7 +51,8 @@ extension Groups {
         if queryAllowance.defers(group) { replicas[group].deferQueries() }
         replicas[group].serveReads(
             defersPeers: context.clientMemory.isFullOfPeerReplies, context.moment)
-        queryAllowance.charge(replicas[group].takeQueryWork(), to: group)
+        queryAllowance.charge(
+            replicas[group].takeQueryWork(), to: group, hasMore: replicas[group].hasMoreToServe)
         sendIndexReplies(group, &peers)
         return hasApplied
     }
@@ -122,10 +123,13 @@ extension Groups {
         if replicas[group].isRunningScript || !busyNotices.isEmpty {
             tellWhetherBusy(group, &peers, &context)
         }
-        if replicas[group].maintainIndexes(
-            groups: replicas.active.count, mayGrow: context.capacity.memory.hasSpaceForIndexes)
+        if let done = replicas[group].maintainIndexes(
+            groups: replicas.active.count, mayBuild: !indexBuildAllowance.defers(group),
+            mayGrow: context.capacity.memory.hasSpaceForIndexes)
         {
-            freedMemory.purge()
+            indexBuildAllowance.charge(
+                done.buildWork, to: group, hasMore: replicas[group].isBuildingIndexes)
+            if done.hasFreed { freedMemory.purge() }
         }
         replicas[group].endTurn(context.moment)
         carryOut(group, &peers, &context)
@@ -320,6 +324,7 @@ extension Groups {
     public mutating func flush(into outbox: inout Outbox, _ context: inout NodeContext) {
         applyAllowance.renew(groups: replicas.active.count)
         queryAllowance.renew()
+        indexBuildAllowance.renew()
         outbox.batch = wal.seal(now: context.now.boot)
         if let bytes = outbox.batch?.bytes.count, let number = outbox.batch?.number {
             context.diagnostics.commandLog.walWriteBegan(number, now: context.now.boot)

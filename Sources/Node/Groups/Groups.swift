@@ -62,7 +62,8 @@ public struct Groups: ~Copyable {
     var promiseLimit: PromiseLimit
     /// The remaining budget for applying entries in this turn.
     public var applyAllowance: ApplyAllowance
-    var queryAllowance = QueryAllowance()
+    var queryAllowance = TurnAllowance(milliseconds: 2)
+    var indexBuildAllowance = TurnAllowance(milliseconds: 1)
     public internal(set) var events: [Event] = []
     var decoder = ArgumentDecoder()
     var scratch = ByteBuffer()

@@ -108,6 +108,7 @@ def latency(site, groups):
             corpus.median(client, "KNN")
 
     same(client("FT.DROPINDEX index"), "OK")
+    wait(lambda: not any(index_memory(site.client(port)) for port in cluster.ports), "the index is freed")
     with gets_beside(site, cluster, report, "a rebuild"):
         started = time.monotonic()
         same(client(CREATE), "OK")

@@ -43,10 +43,13 @@ private final class IndexedKeys {
         if let handle = keyspace.locate(key.span, in: 0) { keyspace.remove(handle) }
     }
 
+    func maintain(budget: Int, mayGrow: Bool = true) {
+        var building = Work(budget: budget)
+        _ = indexer.maintain(keyspace, budget: budget, building: &building, mayGrow: mayGrow)
+    }
+
     func settle(mayGrow: Bool = true) {
-        repeat {
-            _ = indexer.maintain(keyspace, budget: Work.millisecond, mayGrow: mayGrow)
-        } while indexer.hasWork
+        repeat { maintain(budget: Work.millisecond, mayGrow: mayGrow) } while indexer.hasWork
         indexer.checkInvariants(against: keyspace)
     }
 
@@ -92,7 +95,7 @@ private final class IndexedKeys {
             keys.set(number, to: value)
             model[number] = value
             if step % 100 == 0 {
-                _ = keys.indexer.maintain(keys.keyspace, budget: 1 << 30, mayGrow: true)
+                keys.maintain(budget: 1 << 30)
             }
         }
         keys.settle()
@@ -118,7 +121,7 @@ private final class IndexedKeys {
         // More versions than a segment has numbers for.
         for value in 1...9000 {
             keys.set(1, to: value)
-            _ = keys.indexer.maintain(keys.keyspace, budget: 1 << 30, mayGrow: true)
+            keys.maintain(budget: 1 << 30)
             let large = try #require(keys.indexer.indexes[0].segments.first { $0.load >= 1 })
             let now = large.documents.count - large.currentCount
             if now <= removed, large.currentCount > 1 { copies += 1 }

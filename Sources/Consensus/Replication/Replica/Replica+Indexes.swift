@@ -12,6 +12,8 @@ extension Replica {
 
     /// Leaves the waiting queries to the next turn.
     public func deferQueries() { state.context.indexer?.deferQueries() }
+    /// Whether reads or queries are left for the next turn.
+    public var hasMoreToServe: Bool { reader.hasMoreToServe }
     /// About the nanoseconds that queries have taken since the last call.
     public func takeQueryWork() -> Int { state.context.indexer?.takeQueryWork() ?? 0 }
 
@@ -19,24 +21,31 @@ extension Replica {
     ///
     /// - Parameters:
     ///   - groups: the number of groups that share the turn.
+    ///   - mayBuild: whether it may scan keys for new indexes in this turn.
     ///   - mayGrow: whether the node has memory for more.
-    /// - Returns: whether the last segments of dropped indexes have just been freed.
-    public mutating func maintainIndexes(groups: Int, mayGrow: Bool) -> Bool {
+    /// - Returns: about the nanoseconds that scanning took, and whether the last segments of dropped indexes have just been
+    ///   freed. Nil if it has no indexes.
+    public mutating func maintainIndexes(groups: Int, mayBuild: Bool, mayGrow: Bool)
+        -> (buildWork: Int, hasFreed: Bool)?
+    {
         guard state.context.indexer != nil || indexesCheckedAt != state.applied, hasState,
             !isRunningScript
-        else { return false }
+        else { return nil }
         // Only leaders serve queries, and these replicas never become one.
         guard !isWitness, !isReader, !state.isRetired else {
             state.context.takeIndexer()
-            return false
+            return nil
         }
         indexesCheckedAt = state.applied
-        guard let indexer = state.context.indexerIfNeeded() else { return false }
-        let budget = max(Work.millisecond / 4, 4 * Work.millisecond / max(1, groups))
-        let hasFreed = indexer.maintain(state.context.keyspace, budget: budget, mayGrow: mayGrow)
+        guard let indexer = state.context.indexerIfNeeded() else { return nil }
+        // Enough for the writes that a turn can apply, so that indexing slows them down and does not fall behind.
+        let budget = Work.millisecond * max(1, 16 / max(1, groups))
+        var building = Work(budget: mayBuild ? Work.millisecond : 0)
+        let hasFreed = indexer.maintain(
+            state.context.keyspace, budget: budget, building: &building, mayGrow: mayGrow)
         // The keyspace remembers the cold values that were read, until a command ends.
         state.context.keyspace.endCommand()
         if indexer.isUnused { state.context.takeIndexer() }
-        return hasFreed
+        return (building.spent, hasFreed)
     }
 }

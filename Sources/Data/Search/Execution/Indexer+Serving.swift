@@ -31,9 +31,9 @@ extension Indexer {
         activate(index)
         var work = Work(budget: Work.millisecond * request.effort)
         defer { chargeQuery(20_000 + work.spent) }
-        // The writes of this turn come first, whatever they take.
+        // The writes of this turn come first.
         var catchingUp = Work(
-            budget: index.isBuilding ? Work.millisecond / 2 : 4 * Work.millisecond)
+            budget: index.isBuilding ? Work.millisecond / 2 : 16 * Work.millisecond)
         defer { chargeQuery(catchingUp.spent) }
         index.readPending(from: keyspace, mayGrow: mayGrow, &catchingUp)
         build(index, keyspace, &catchingUp)

@@ -58,7 +58,10 @@ struct Slice {
         } else if plan.bestCount == 0 {
             return reply.total += matches.set.count
         }
-        guard best == nil || plan.nearest == nil && loader.sortsByStoredValue else {
+        if best != nil, let query = plan.nearest?.query {
+            return try addNearest(to: query, matches, segment, keyspace, &work)
+        }
+        guard best == nil || loader.sortsByStoredValue else {
             for document in matches.set { try add(document, matches, segment, keyspace, &work) }
             return
         }
@@ -115,6 +118,22 @@ struct Slice {
         for leaf in plan.leaves.indices {
             reply.statistics.matches[leaf] +=
                 try matcher.evaluate(.text(leaf), among: candidates, &work).set.count
+        }
+    }
+
+    /// `add` for each match of a KNN query. Nearly all are rejected by their distance alone, which is much cheaper.
+    private mutating func addNearest(
+        to query: VectorQuery, _ matches: Matcher.Matches, _ segment: Segment,
+        _ keyspace: borrowing Keyspace, _ work: inout Work
+    ) throws(SearchError) {
+        var bound = best?.lastRank?.number ?? .infinity
+        for (document, distance) in query.distances(to: matches.set, in: segment) {
+            if distance > bound {
+                reply.total += 1
+            } else {
+                try add(document, matches, segment, keyspace, &work)
+                bound = best?.lastRank?.number ?? .infinity
+            }
         }
     }
 

@@ -31,8 +31,8 @@ struct Extract: ~Copyable {
     ) throws(Failure) {
         bytes.removeAll(keepingCapacityUpTo: 64 << 10)
         score = Float(definition.score)
-        work.spend(50 * definition.attributes.count)
-        defer { work.spend(bytes.count) }
+        work.spend(200 * definition.attributes.count)
+        defer { work.spend(4 * bytes.count) }
         if definition.isJSON {
             var budget = PathBudget(limit: Self.pathUnitsMax, allowsPatterns: false)
             defer { work.spend(20 * budget.spent) }

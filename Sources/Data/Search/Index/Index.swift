@@ -83,7 +83,7 @@ final class Index {
     private func update(from keyspace: borrowing Keyspace, mayGrow: Bool, _ work: inout Work)
         -> Bool
     {
-        work.spend(400 + key.count)
+        work.spend(2000 + key.count)
         let (position, found) = keyspace.inspect(key.readable, in: 0)
         var at = place(of: position)
         guard at < segments.count, segments[at].range.contains(position),
@@ -119,7 +119,7 @@ final class Index {
             if !hasFailed { analyzer.add(extract, to: &segment) }
             let bytes = hasFailed ? 0 : extract.bytes.count - (segment.vectorBytes - vectorBytes)
             segment.setWeight(64 + key.count + max(0, bytes), of: document)
-            work.spend(100 * (segment.postings.count + segment.tokens.count - before))
+            work.spend(500 * (segment.postings.count + segment.tokens.count - before))
         }
         return true
     }
@@ -195,7 +195,7 @@ final class Index {
     /// Rewrites a shared segment, or returns the position from which keys must be scanned. Nil if there is none now.
     func nextScan(_ work: inout Work) -> UInt64? {
         guard isBuilding else { return nil }
-        work.spend(2 * segments.count)
+        work.spend(100 + 2 * segments.count)
         guard
             let at = segments.indices.first(where: {
                 segments[$0].unscanned != nil || segments[$0].isShared

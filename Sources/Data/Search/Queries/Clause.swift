@@ -1,3 +1,5 @@
+internal import CSkein
+
 /// A parsed query.
 indirect enum Clause {
     /// `*`
@@ -79,6 +81,34 @@ struct VectorQuery {
         guard document < segment.columns[attribute].vectors.count else { return nil }
         let stored = segment.columns[attribute].vectors[document]
         return stored.isEmpty ? nil : space.distance(from: vector.span, toNearestOf: stored.span)
+    }
+
+    /// The same for those of the documents that have a vector. The time goes into cache misses, so each vector is
+    /// prefetched while the one before it is compared.
+    func distances(to documents: DocumentSet, in segment: borrowing Segment)
+        -> [(document: Int, distance: Double)]
+    {
+        let (vectors, own) = (segment.columns[attribute].vectors, vector.span)
+        var distances: [(document: Int, distance: Double)] = []
+        distances.reserveCapacity(documents.count)
+        var rest = documents.makeIterator()
+        var next = rest.next()
+        while let document = next, document < vectors.count {
+            next = rest.next()
+            if let next, next < vectors.count { prefetch(vectors[next]) }
+            let stored = vectors[document]
+            guard !stored.isEmpty else { continue }
+            distances.append((document, space.distance(from: own, toNearestOf: stored.span)))
+        }
+        return distances
+    }
+
+    private func prefetch(_ bytes: [UInt8]) {
+        unsafe bytes.withUnsafeBufferPointer {
+            for line in stride(from: 0, to: min($0.count, 4096), by: 64) {
+                unsafe skein_prefetch($0.baseAddress?.advanced(by: line))
+            }
+        }
     }
 
     /// The work of comparing it with so many documents of a segment.

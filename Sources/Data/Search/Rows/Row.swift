@@ -114,6 +114,9 @@ public struct BestRows {
     public var count: Int { heap.count }
     public var unordered: [Row] { heap.unordered.map(\.row) }
 
+    /// The rank of the last row, once there are `capacity`.
+    var lastRank: Value? { threshold?.row.rank }
+
     /// Whether `insert` would keep such a row.
     func admits(_ rank: Value, key: Span<UInt8>) -> Bool {
         capacity > 0 && threshold?.follows(rank, key: key) != false
