@@ -57,6 +57,8 @@ struct ExportCutOver {
             )
         }
         try Comparison(server, cluster).checkPermissions()
+        // A missing permission must show before writes are stopped.
+        _ = try cluster.indexes()
         _ = try wait(for: "the replica to be online") { $0["state"] == "online" }
         try cluster.begin()
         let wasStopped = try cluster.isInImportMode()
