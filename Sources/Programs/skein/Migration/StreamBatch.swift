@@ -94,8 +94,9 @@ struct StreamBatch {
                 ? String(decoding: command[at].prefix(32), as: UTF8.self).lowercased() : ""
         }
         // Redis replicates most of these under internal names, such as FT._CREATEIFNX.
-        let name = word(0).filter { $0 != "_" }
-        if Self.indexCommands.contains(where: name.hasPrefix) {
+        if word(0).hasPrefix("ft."), case let name = word(0).filter({ $0 != "_" }),
+            Self.indexCommands.contains(where: name.hasPrefix)
+        {
             if name.hasPrefix("ft.alias") { aliases += command.dropFirst().prefix(1) }
             return changesIndexes = true
         }
