@@ -82,7 +82,8 @@ need_pypi() {
     need "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')/ensurepip" python3-venv
     python3 -m venv --clear "$place" && pip_install "$@" && say "$wanted" >"$place/installed.txt"
 }
-pip_install() { "$place/bin/pip" install --quiet --disable-pip-version-check "$@"; }
+# Python compiles the modules that are imported, which are few.
+pip_install() { "$place/bin/pip" install --no-compile --quiet --disable-pip-version-check "$@"; }
 # The version that docs/clients.md names.
 need_redis_py() { need_pypi clients "redis==$(sed -n 's/^Tested with redis-py \([0-9.]*[0-9]\).*/\1/p' "$root/docs/clients.md")"; }
 need_schemathesis() { need_pypi schemathesis schemathesis==4.32.5; }

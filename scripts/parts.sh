@@ -27,9 +27,16 @@ begin_tests() {
     case "$parts" in *" tsan "*) build_sanitized thread ;; esac
 }
 
-part() { say "== $1" && run "$@" && report "$1"; }
+# slow_lines: what this run leaves out. is_left_out PART: whether that is a whole part.
+slow_lines() { [ "${SKEIN_SHORT:-}" != 1 ] || cat "$root/Tests/slow.txt"; }
+is_left_out() { slow_lines | grep -qx -- "$1"; }
+# slow_pattern PART: a regular expression for the Swift tests that it leaves out.
+slow_pattern() { { say '^$' && slow_lines | sed -n "s/^$1 //p"; } | paste -sd '|'; }
+
+part() { is_left_out "$1" || { say "== $1" && run "$@" && report "$1"; }; }
 
 together() {
+    ! is_left_out "$1" || return 0
     run "$@" &
     togethers="$togethers $1" together_jobs="$together_jobs $!"
 }
@@ -40,6 +47,7 @@ finish() {
 }
 
 beside() {
+    ! is_left_out "$2" || return 0
     besides="$besides $2"
     lane=$1 name=$2
     shift 2
@@ -66,6 +74,8 @@ report() {
     bad=$(grep '^✘ Test .* failed after' "$log" | grep -vc '^✘ Test \(run with\|case\) ' || true)
     # Something that it needs is missing, unless its reason says otherwise: some tests make no sense for root.
     bad=$((bad + $(grep -a '^➜ \(Suite\|Test\) .* skipped' "$log" | grep -avc 'skipped: "not applicable: ' || true)))
+    # Its filters have matched nothing.
+    bad=$((bad + $(grep -ac '^✔ Test run with 0 tests' "$log" || true)))
     [ $((good + bad)) != 0 ] || good=$((1 - result))
     if [ "$result" = 1 ] && [ "$bad" = 0 ]; then bad=1; fi
     passed=$((passed + good)) failed=$((failed + bad)) reported="$reported $1=$seconds/$busy"
@@ -108,13 +118,24 @@ build() {
     beside tests build-tests build_store --build-tests
     # The lane must be taken before anything queues behind the build.
     sleep 1
-    case "$parts" in *" unit "*) beside tests unit store_tests --skip '^ProcessTests\.' --skip "$timed_tests" ;; esac
+    case "$parts" in *" unit "*) beside tests unit after_nio store_tests --skip '^ProcessTests\.' --skip "$timed_tests" ;; esac
+}
+
+# after_nio COMMAND...: leaves the idle time to that build first. Other parts wait for it, and leave gaps for the command afterwards.
+after_nio() {
+    case "$besides" in *build-nio*) await build-nio ;; esac
+    "$@"
 }
 
 # store_tests OPTION..., nio_tests OPTION...: run Swift tests as soon as they are built. Not through `swift test`, which takes
 # ten seconds to start, and runs only once at a time.
-store_tests() { await build-tests && .build/release/skeinPackageTests.xctest --testing-library swift-testing "$@"; }
-nio_tests() { await build-nio && .build/nio/release/skeinPackageTests.xctest --testing-library swift-testing "$@"; }
+store_tests() { await build-tests && swift_tests .build "$@"; }
+nio_tests() { await build-nio && swift_tests .build/nio "$@"; }
+swift_tests() {
+    bundle=$1/release/skeinPackageTests.xctest
+    shift
+    "$bundle" --testing-library swift-testing --skip "$(slow_pattern "$name")" "$@"
+}
 # The unit tests that look at a real clock. All others can wait for idle time.
 timed_tests='^(ServerTests|UVTests)\.'
 

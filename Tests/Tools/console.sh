@@ -2,5 +2,5 @@
 need_programs skein skein-gateway
 need_redis_server
 need chromium chromium chromedriver chromium-driver pk12util libnss3-tools /usr/share/fonts/opentype/inter fonts-inter
-(need_schemathesis)
-need_pypi console --no-compile --requirement "$root/Tests/Tools/console/requirements.txt"
+[ "${SKEIN_SHORT:-}" = 1 ] && [ $# = 0 ] || (need_schemathesis)
+need_pypi console --requirement "$root/Tests/Tools/console/requirements.txt"

@@ -3,7 +3,7 @@ case "${1:-}" in
     lint | render)
         need_programs
         need systemd-analyze systemd
-        need_pypi deployment-tools --no-compile --requirement "$root/Tests/Tools/deployment/requirements.txt" ;;
+        need_pypi deployment-tools --requirement "$root/Tests/Tools/deployment/requirements.txt" ;;
     haproxy)
         need_programs skein-gateway
         need haproxy haproxy

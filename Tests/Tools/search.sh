@@ -1,10 +1,12 @@
 # What `scripts/test search` needs. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
 need_programs skein
 need_redis_cli
-need_pypi search-older --no-compile --no-deps --requirement "$root/Tests/Tools/search/older.txt"
+# The short form runs none of the libraries.
+[ "${SKEIN_SHORT:-}" != 1 ] || [ $# != 0 ] || return 0
+need_pypi search-older --no-deps --requirement "$root/Tests/Tools/search/older.txt"
 # mem0 works with neither of these two versions of RedisVL.
-need_pypi search-mem0 --no-compile --no-deps redisvl==0.5.2 jsonpath-ng==1.18.0
-need_pypi search --no-compile --no-deps --requirement "$root/Tests/Tools/search/requirements.txt"
+need_pypi search-mem0 --no-deps redisvl==0.5.2 jsonpath-ng==1.18.0
+need_pypi search --no-deps --requirement "$root/Tests/Tools/search/requirements.txt"
 # Only the source distributions have the tests. pip reads their metadata with hatchling.
 for source in redis-8.2.1 redis_om-1.2.0; do
     [ ! -f "$place/$source/PKG-INFO" ] || continue

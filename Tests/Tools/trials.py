@@ -11,7 +11,7 @@ import threading
 import time
 import traceback
 
-from . import SLOWDOWN, SERVER, nodes
+from . import SLOWDOWN, SERVER, nodes, slow_tests
 from .resp import ConnectionLost
 
 TOOL = os.path.join(os.path.dirname(SERVER), "skein")
@@ -79,6 +79,10 @@ def main(tool, description, site, jobs, parents=(), default=("*",), alone=()):
     parser.add_argument("--list", action="store_true", help="print the trials' names")
     options = parser.parse_args()
     names = list(dict.fromkeys(name for pattern in options.patterns or default for name in fnmatch.filter(TRIALS, pattern)))
+    if os.environ.get("SKEIN_SHORT") == "1" and not options.patterns:
+        for pattern in slow_tests().get(tool, ()):
+            assert fnmatch.filter(TRIALS, pattern), "Tests/slow.txt: no trial matches " + pattern
+            names = [name for name in names if not fnmatch.fnmatch(name, pattern)]
     if options.list or not names:
         print("\n".join(names or TRIALS))
         return 0 if names else 2
