@@ -3,7 +3,7 @@
 import statistics
 import time
 
-from ..trials import same, trial
+from ..trials import same, trial, wait
 from .load import Load, writes_per_second
 from .support import Cluster, write_ms
 
@@ -38,6 +38,8 @@ def ramp(site):
     """The short form has no loss, since a few losses in a row can outlast any timeout."""
     cluster = Cluster(site, "a1 b1 c1", "survive region", "leader-region a", "initial-groups 2", round_trip_ms=1)
     cluster.settle(leader="a")
+    # The system group's leadership moves there, too, but `settle` does not wait for that.
+    wait(lambda: "role group=g0 role=leader" in cluster.nodes[0].log(), "a1 leads the system group")
     load, before = Load(site, cluster.nodes), cluster.elections()
     assert before, "the logs do not show elections"
     seconds, loss, begun = site.either(60, 10), site.either(0.01, 0), time.monotonic()
