@@ -46,12 +46,12 @@ class Database:
             wait(lambda: not os.path.exists(path), "PostgreSQL has ended")
 
     def query(self, text):
-        """The first value of the result, or None after an error."""
+        """The first value of the result, or None after an error or without rows."""
         with contextlib.suppress(psycopg2.Error), contextlib.closing(psycopg2.connect(host="127.0.0.1", port=self.port, user="postgres")) as link:
             link.autocommit = True
             cursor = link.cursor()
             cursor.execute(text)
-            return cursor.fetchone()[0]
+            return (cursor.fetchone() or [None])[0]
 
     def expect(self, text, what):
         wait(lambda: self.query(text) or time.sleep(0.3), "%s %s" % (self.name, what), 120)
