@@ -93,5 +93,9 @@ def back_to_a_server_without_search(site, reference):
     same(ours.many([["FT.CREATE", "index", "SCHEMA", "n", "TAG"], ["HSET", "k", "n", 1]]), ["OK", 1])
     site.client(replica.port)("REPLICAOF", "127.0.0.1", skein.base)
     wait_until_sent(ours)
-    output = run(TOOL, "export", "redis://127.0.0.1:%d" % replica.port, "--cut-over", "-p", skein.base)
+    command = TOOL, "export", "redis://127.0.0.1:%d" % replica.port, "--cut-over", "-p", skein.base
+    same(ours("ACL SETUSER plain on nopass ~* +@all -ft._list"), "OK")
+    output = run(*command, "--user", "plain", code=1)
+    assert "ft._list" in output and "stopping the cluster's writes" not in output, output
+    output = run(*command)
     assert "the search index 'index' is not copied: ERR unknown command 'FT.CREATE', with args beginning with: 'index' 'SCHEMA' 'n' 'TAG'" in output, output
