@@ -139,6 +139,12 @@ swift_tests() {
 # The unit tests that look at a real clock. All others can wait for idle time.
 timed_tests='^(ServerTests|UVTests)\.'
 
+# play_scenarios: two at a time, because they are often the last thing that runs.
+play_scenarios() {
+    "$simulator" --list | cut -d ' ' -f 1 | grep -vxE "$(slow_pattern simulation-scenarios)" >"$logs/scenarios.list" &&
+        xargs -n 1 -P 2 "$simulator" 1 --once --scenario <"$logs/scenarios.list"
+}
+
 # sanitize KIND: runs the tests of the libuv wrappers, which manage memory by hand, with a sanitizer.
 sanitize() { await "build-$1" && ".build/$1/debug/skeinPackageTests.xctest" --testing-library swift-testing; }
 build_sanitized() {

@@ -1,8 +1,11 @@
 # What `scripts/test search` needs. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
 need_programs skein
 need_redis_cli
-# The short form runs none of the libraries.
-[ "${SKEIN_SHORT:-}" != 1 ] || [ $# != 0 ] || return 0
+# The short form runs none of the libraries, and only the model needs a package.
+if [ "${SKEIN_SHORT:-}" = 1 ] && [ $# = 0 ]; then
+    need_pypi search-model "$(grep '^snowballstemmer==' "$root/Tests/Tools/search/requirements.txt")"
+    return
+fi
 need_pypi search-older --no-deps --requirement "$root/Tests/Tools/search/older.txt"
 # mem0 works with neither of these two versions of RedisVL.
 need_pypi search-mem0 --no-deps redisvl==0.5.2 jsonpath-ng==1.18.0
