@@ -257,6 +257,7 @@ let targets: [Target] = [
         ]),
 
     library("Sources/Client/Administration", ["JSONValue"]),
+    pure("Sources/Client/Verification", ["RESP", "Bytes"]),
     library(
         "Sources/Client/Skein",
         [
@@ -360,6 +361,7 @@ let targets: [Target] = [
     tests("Unit/RoutingTests", ["Routing"]),
     tests("Unit/ClientsTests", ["Clients"]),
     tests("Unit/EngineTests", ["Engine", "Simulator", "Administration"]),
+    tests("Unit/VerificationTests", ["Verification"]),
     tests("Unit/ObjectStorageTests", ["ObjectStorage"]),
     tests("Unit/ArchiveTests", ["Archiving"]),
     tests("Unit/ReplayTests", ["Replay"]),
@@ -370,7 +372,10 @@ let targets: [Target] = [
 
     pure(
         "Tests/Simulation/Simulator",
-        engine + ["PeerProtocol", "Peers", "Store", "Cluster", "Cryptography", "RESP", deque, heap]),
+        engine + [
+            "Verification", "PeerProtocol", "Peers", "Store", "Cluster", "Cryptography", "RESP",
+            deque, heap,
+        ]),
     pure(
         "Tests/Simulation/Scenarios",
         engine + ["Simulator", "PeerProtocol", "Cluster", "RESP", deque], settings: unoptimized),

@@ -1,6 +1,7 @@
 import Bytes
 import Store
 import Testing
+import Verification
 
 @testable import Replication
 

@@ -46,22 +46,37 @@ public struct ChangesFollower {
 }
 
 /// INCR, and one watch whose cursor passes from client to client, and so from node to node.
-public final class ChangesWorkload: Workload {
+public final class ChangesWorkload: PrefixedWorkload {
     public let name = "changes"
-    private var follower = ChangesFollower(prefix: "changes:0:")
+    private static let keyCount: UInt64 = 8
+
+    private let prefix: String
+    private var follower: ChangesFollower
     private var epoch = 0
     /// By token, the cursor from which a call reads, and how much of the reply is taken.
     private var reads: [Int: (cursor: String?, limit: Int)] = [:]
     private var nextToken = 0
     private var verdict = WorkloadVerdict()
 
-    public init() {}
+    /// The number of changes that the watch has delivered.
+    public private(set) var deliveredCount = 0
+
+    public init(prefix: String = "") {
+        self.prefix = prefix
+        follower = ChangesFollower(prefix: "\(prefix)changes:0:")
+    }
+
+    public var keys: [String] {
+        (0...epoch).flatMap { epoch in (0..<Self.keyCount).map { "\(prefix)changes:\(epoch):\($0)" }
+        }
+    }
 
     public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
         nextToken += 1
         guard random.happens(0.3) else {
             return Call(
-                ClientCommand("INCR", follower.prefix + "\(random.below(8))"), token: nextToken)
+                ClientCommand("INCR", follower.prefix + "\(random.below(Self.keyCount))"),
+                token: nextToken)
         }
         reads[nextToken] = (follower.cursor, random.pick([1, .max, .max]))
         let words = follower.command(count: random.pick([2, 20]))
@@ -76,14 +91,16 @@ public final class ChangesWorkload: Workload {
         case .reply(let reply):
             verdict.replied += 1
             // Another client may have moved the cursor meanwhile.
-            if let read, read.cursor == follower.cursor { follower.take(reply, limit: read.limit) }
+            if let read, read.cursor == follower.cursor {
+                deliveredCount += follower.take(reply, limit: read.limit)
+            }
         }
     }
 
     public func beginAnew() {
         epoch += 1
         (verdict, reads) = (check(), [:])
-        follower = ChangesFollower(prefix: "changes:\(epoch):")
+        follower = ChangesFollower(prefix: "\(prefix)changes:\(epoch):")
     }
 
     public func finalRead(_ number: Int, session: Int, now: Moment) -> Call? { nil }

@@ -5,21 +5,27 @@ internal import RESP
 ///
 /// Whoever reads both must find the sum 0. And either account tells the number of transfers, so together they must be
 /// as linearizable as one counter.
-public final class TransferWorkload: Workload {
+public final class TransferWorkload: PrefixedWorkload {
     public let name = "transfers"
 
     private var journal = Journal<CounterModel>()
     private var objects: RotatingObjects
     private var broken: [Violation] = []
     private let usesMulti: Bool
+    private let prefix: String
 
     /// - Parameter usesMulti: false if another workload uses WATCH, which each EXEC of its connection would end.
-    public init(pairs: Int, usesMulti: Bool) {
+    public init(pairs: Int, usesMulti: Bool, prefix: String = "") {
+        self.prefix = prefix
         objects = RotatingObjects(active: pairs, usesMax: 60)
         self.usesMulti = usesMulti
     }
 
-    private func accounts(_ object: Int) -> [String] { ["payer:\(object)", "payee:\(object)"] }
+    private func accounts(_ object: Int) -> [String] {
+        ["\(prefix)payer:\(object)", "\(prefix)payee:\(object)"]
+    }
+
+    public var keys: [String] { (0..<objects.count).flatMap(accounts) }
 
     private static let transfer =
         "return {redis.call('DECR', ARGV[1]), redis.call('INCR', ARGV[2])}"
@@ -92,7 +98,8 @@ public final class TransferWorkload: Workload {
         verdict.violations = broken
         for (object, history) in journal.histories() where object >= objects.firstCounted {
             journal.judge(
-                Preparation.counter(history), of: "\(accounts(object))", in: name, &verdict)
+                Preparation.counter(history), of: accounts(object).joined(separator: " and "),
+                in: name, &verdict)
         }
         return verdict
     }

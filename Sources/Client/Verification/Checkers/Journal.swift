@@ -1,18 +1,23 @@
-internal import Bytes
+public import Bytes
 
 /// The history of one workload: every call with its object, times and outcome.
-struct Journal<Model: SequentialModel> {
-    struct Item {
-        var object: Int
-        var entry: HistoryEntry<Model.Call, Model.Result>
-        var isRejected = false
+public struct Journal<Model: SequentialModel> {
+    public struct Item {
+        public var object: Int
+        public var entry: HistoryEntry<Model.Call, Model.Result>
+        public var isRejected = false
     }
 
-    private(set) var items: [Item] = []
+    /// How many counterexamples of each kind are reduced. Each may take seconds.
+    private static var reductionsMax: Int { 5 }
+
+    public private(set) var items: [Item] = []
+
+    public init() {}
 
     /// Records a call when it is made.
     /// - Returns: its token.
-    mutating func began(
+    public mutating func began(
         _ call: Model.Call, on object: Int, session: Int, now: Moment
     ) -> Int {
         items.append(
@@ -22,16 +27,16 @@ struct Journal<Model: SequentialModel> {
         return items.count - 1
     }
 
-    mutating func replied(_ token: Int, _ result: Model.Result, now: Moment) {
+    public mutating func replied(_ token: Int, _ result: Model.Result, now: Moment) {
         items[token].entry.result = result
         items[token].entry.returned = now
     }
 
-    mutating func rejected(_ token: Int) { items[token].isRejected = true }
+    public mutating func rejected(_ token: Int) { items[token].isRejected = true }
 
     /// The history of each object, in order of invocation.
     /// It omits rejected calls, which never ran.
-    func histories() -> [(object: Int, entries: [HistoryEntry<Model.Call, Model.Result>])] {
+    public func histories() -> [(object: Int, entries: [HistoryEntry<Model.Call, Model.Result>])] {
         var histories: [[HistoryEntry<Model.Call, Model.Result>]] = []
         for item in items where !item.isRejected {
             while histories.count <= item.object { histories.append([]) }
@@ -41,7 +46,7 @@ struct Journal<Model: SequentialModel> {
     }
 
     /// The counts for a verdict.
-    func verdict() -> WorkloadVerdict {
+    public func verdict() -> WorkloadVerdict {
         var verdict = WorkloadVerdict()
         for item in items {
             if item.isRejected {
@@ -56,7 +61,7 @@ struct Journal<Model: SequentialModel> {
     }
 
     /// Adds to the verdict if an object's history is not linearizable, or cannot be decided.
-    func judge(
+    public func judge(
         _ history: [HistoryEntry<Model.Call, Model.Result>], of object: String,
         in workload: String, _ verdict: inout WorkloadVerdict
     ) {
@@ -64,10 +69,16 @@ struct Journal<Model: SequentialModel> {
         case .linearizable: break
         case .undecided: verdict.undecided += 1
         case .impossible(_, let stuck):
-            verdict.violations.append(
-                Violation(
-                    workload,
-                    "\(object) is not linearizable:\n" + Self.describe(history, stuck: stuck)))
+            var violation = Violation(
+                workload, "\(object) is not linearizable:\n" + Self.describe(history, stuck: stuck))
+            var reduction = Reduction<Model>(history)
+            var example = Counterexample(
+                kind: reduction.kind, object: object,
+                time: history[max(0, (stuck.min() ?? 0) - 1)].invoked)
+            let alike = verdict.violations.count { $0.counterexample?.kind == example.kind }
+            if alike < Self.reductionsMax { reduction.complete(&example) }
+            violation.counterexample = example
+            verdict.violations.append(violation)
         }
     }
 
@@ -91,18 +102,18 @@ struct Journal<Model: SequentialModel> {
 
 /// Objects that are used for a while and then abandoned, so that no history grows too long for the
 /// linearizability search.
-struct RotatingObjects {
+public struct RotatingObjects {
     private var uses: [Int]
     private var current: [Int]
-    private(set) var count: Int
+    public private(set) var count: Int
     private let usesMax: Int
     /// Objects before this one were abandoned because acknowledged writes to them may be lost.
-    private(set) var firstCounted = 0
+    public private(set) var firstCounted = 0
 
     /// - Parameters:
     ///   - active: how many objects are in use at a time.
     ///   - usesMax: the number of calls after which an object is replaced.
-    init(active: Int, usesMax: Int) {
+    public init(active: Int, usesMax: Int) {
         uses = Array(repeating: 0, count: active)
         current = Array(0..<active)
         count = active
@@ -110,7 +121,7 @@ struct RotatingObjects {
     }
 
     /// Abandons all objects used so far.
-    mutating func beginAnew() {
+    public mutating func beginAnew() {
         firstCounted = count
         for place in current.indices {
             uses[place] = 0
@@ -119,7 +130,7 @@ struct RotatingObjects {
         }
     }
 
-    mutating func pick(_ random: inout SeededGenerator) -> Int {
+    public mutating func pick(_ random: inout SeededGenerator) -> Int {
         let place = Int(random.below(UInt64(current.count)))
         uses[place] += 1
         let object = current[place]

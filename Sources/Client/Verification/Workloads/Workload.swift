@@ -54,6 +54,8 @@ public struct Violation: Equatable, Sendable, CustomStringConvertible {
     /// The checker that found it.
     public var checker: String
     public var text: String
+    /// Set if a history is not linearizable.
+    public var counterexample: Counterexample?
 
     public init(_ checker: String, _ text: String) {
         self.checker = checker
@@ -67,7 +69,6 @@ public struct Violation: Equatable, Sendable, CustomStringConvertible {
 ///
 /// `step` makes calls, `finish` receives their outcomes, `finalRead` reads every object once the
 /// cluster has recovered, and `check` judges the history. All client sessions share one workload.
-/// Add new workloads to `WorkloadKind`.
 public protocol Workload: AnyObject {
     var name: String { get }
 
@@ -95,10 +96,16 @@ extension Workload {
     public func clocksStarted(at now: Moment) {}
 }
 
+/// A workload that can run beside other data: all its keys begin with a prefix of the caller's choice.
+public protocol PrefixedWorkload: Workload {
+    /// Every key that it may have written.
+    var keys: [String] { get }
+}
+
 /// What a workload's check found.
 public struct WorkloadVerdict: Sendable {
     public var violations: [Violation] = []
-    /// Calls that were answered.
+    /// Calls that got a reply.
     public var replied = 0
     /// Calls that were certainly not executed.
     public var rejected = 0

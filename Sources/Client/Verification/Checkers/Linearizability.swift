@@ -2,7 +2,7 @@
 /// taken effect at one instant between its invocation and its reply.
 ///
 /// This is the search of Wing and Gong (1993) with the cache of Lowe (2017). It walks the calls and
-/// answers in time order. A call that may come next and fits the model is removed from the list.
+/// replies in time order. A call that may come next and fits the model is removed from the list.
 /// Reaching a reply whose call was not removed means that an earlier choice was wrong.
 /// Configurations (the set of calls taken, and the state) are never tried twice.
 ///
@@ -85,7 +85,7 @@ private struct LinearizabilitySearch<Model: SequentialModel> {
                 edges.append(Edge(time: entry.returned, isCall: false, operation: i))
             }
         }
-        // At equal times calls come before answers, which makes those calls concurrent. Further
+        // At equal times calls come before replies, which makes those calls concurrent. Further
         // ties are resolved by position, which keeps the order of a pipeline.
         edges.sort { one, other in
             if one.time != other.time { return one.time < other.time }

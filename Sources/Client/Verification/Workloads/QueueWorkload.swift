@@ -5,7 +5,7 @@ internal import RESP
 ///
 /// Besides linearizability, it counts elements: none is given to two clients, and none that was
 /// acknowledged is lost, unless a client was lost that may have got it.
-public final class QueueWorkload: Workload {
+public final class QueueWorkload: PrefixedWorkload {
     public let name = "queue"
     private var journal = Journal<ListModel>()
     private var objects: RotatingObjects
@@ -13,14 +13,19 @@ public final class QueueWorkload: Workload {
     private var broken: [Violation] = []
 
     private let spansGroups: Bool
+    private let prefix: String
 
-    /// - Parameter spansGroups: whether commands have keys of several slots.
-    public init(keys: Int, spansGroups: Bool = false) {
+    /// - Parameter spansGroups: whether commands have keys of several slots. A prefix requires it.
+    public init(keys: Int, spansGroups: Bool = false, prefix: String = "") {
+        invariant(spansGroups || prefix.isEmpty, "a hash tag would precede the prefix")
+        self.prefix = prefix
         objects = RotatingObjects(active: keys, usesMax: 50)
         self.spansGroups = spansGroups
     }
 
-    private func key(_ object: Int) -> String { "queue:\(object)" }
+    private func key(_ object: Int) -> String { "\(prefix)queue:\(object)" }
+
+    public var keys: [String] { (0..<objects.count).map(key) }
 
     public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
         let object = objects.pick(&random)
@@ -37,7 +42,7 @@ public final class QueueWorkload: Workload {
             return Call(ClientCommand("BLMPOP", timeout, "1", key(object), "LEFT"), token: token)
         // Nobody fills the first one.
         case 2:
-            let empty = spansGroups ? "empty:\(object)" : "{\(key(object))}x"
+            let empty = spansGroups ? "\(prefix)empty:\(object)" : "{\(key(object))}x"
             return Call(ClientCommand("BLPOP", empty, key(object), timeout), token: token)
         default: return Call(ClientCommand("BLPOP", key(object), timeout), token: token)
         }
@@ -56,11 +61,11 @@ public final class QueueWorkload: Workload {
             let elements = items.compactMap { $0.number.map { UInt64($0) } }
             journal.replied(token, .elements(elements), now: now)
         case (let call, .reply(let reply)):
-            broken.append(Violation(name, "\(call) was answered by \(reply.summary)"))
+            broken.append(Violation(name, "\(call) got the reply \(reply.summary)"))
         }
     }
 
-    /// LPOP answers with the element, BLPOP with the key before it, and BLMPOP with an array in its place.
+    /// LPOP replies with the element, BLPOP with the key before it, and BLMPOP with an array in its place.
     private static func element(of reply: ParsedReply) -> UInt64? {
         if case .array(let items) = reply { return items.last.flatMap(element) }
         return reply.number.map { UInt64($0) }

@@ -3,8 +3,9 @@ internal import RESP
 
 /// SET, GET and DEL of unique values. Some are large enough
 /// to be sent in fragments; some may have a time to live. The same for fields of hashes.
-public final class RegisterWorkload: Workload {
+public final class RegisterWorkload: PrefixedWorkload {
     public let name: String
+    private let prefix: String
     private let expiring: Bool
     private let inHashes: Bool
     private let largeChance: Double
@@ -21,8 +22,9 @@ public final class RegisterWorkload: Workload {
     ///   - largeChance: chance that a value is padded by up to `largeBytesMax` bytes.
     public init(
         keys: Int, expiring: Bool = false, inHashes: Bool = false, largeChance: Double = 0,
-        largeBytesMax: Int = 0
+        largeBytesMax: Int = 0, prefix: String = ""
     ) {
+        self.prefix = prefix
         name = inHashes ? "fields" : expiring ? "expiry" : "register"
         self.expiring = expiring
         self.inHashes = inHashes
@@ -31,7 +33,9 @@ public final class RegisterWorkload: Workload {
         objects = RotatingObjects(active: keys, usesMax: 150)
     }
 
-    private func key(_ object: Int) -> String { "\(name):\(object)" }
+    private func key(_ object: Int) -> String { "\(prefix)\(name):\(object)" }
+
+    public var keys: [String] { (0..<(inHashes ? 2 : objects.count)).map(key) }
 
     /// A command on a string, or its counterpart for a field.
     private func command(
@@ -40,7 +44,7 @@ public final class RegisterWorkload: Workload {
         let value = value.map { [$0] } ?? []
         let life = life.map { ["PX", "\($0)"] } ?? []
         guard inHashes else { return ClientCommand([name, key(object)] + value + life) }
-        let hash = "\(self.name):\(object % 2)"
+        let hash = key(object % 2)
         guard !life.isEmpty else { return ClientCommand(["H" + name, hash, "\(object)"] + value) }
         return ClientCommand(["HSETEX", hash] + life + ["FIELDS", "1", "\(object)"] + value)
     }
@@ -117,7 +121,7 @@ public final class RegisterWorkload: Workload {
     private func unexpected(_ token: Int, _ what: String) {
         let item = journal.items[token]
         broken.append(
-            Violation(name, "\(item.entry.call) on \(key(item.object)) was answered by \(what)"))
+            Violation(name, "\(item.entry.call) on \(key(item.object)) got the reply \(what)"))
     }
 
     public func beginAnew() { objects.beginAnew() }

@@ -1,8 +1,8 @@
 public import Bytes
 
-/// A point in the simulation's true time, in nanoseconds since its start.
+/// A point in true time, in nanoseconds since the start of a simulation or of a run on real nodes.
 ///
-/// Nodes cannot see it; they see only their own clocks (`NodeClock`). Client histories use true
+/// Nodes cannot see it; they see only their own clocks. Client histories use true
 /// time, which is what makes real-time order checkable.
 public struct Moment: Comparable, Hashable, Sendable, CustomStringConvertible {
     public var nanoseconds: Int64
@@ -37,34 +37,34 @@ public struct Moment: Comparable, Hashable, Sendable, CustomStringConvertible {
 
 extension SeededGenerator {
     /// True with probability `chance`.
-    mutating func happens(_ chance: Double) -> Bool {
+    public mutating func happens(_ chance: Double) -> Bool {
         guard chance > 0 else { return false }
         return fraction() < chance
     }
 
     /// Uniform in [0, 1), from the upper 53 bits.
-    mutating func fraction() -> Double {
+    public mutating func fraction() -> Double {
         Double(next() >> 11) * 0x1p-53
     }
 
     /// Uniform in `range`.
-    mutating func interval(_ range: ClosedRange<Interval>) -> Interval {
+    public mutating func interval(_ range: ClosedRange<Interval>) -> Interval {
         let low = range.lowerBound.nanoseconds
         let high = range.upperBound.nanoseconds
         return Interval(nanoseconds: low + Int64(below(UInt64(high - low) + 1)))
     }
 
     /// Uniform in `range`.
-    mutating func integer(_ range: ClosedRange<Int>) -> Int {
+    public mutating func integer(_ range: ClosedRange<Int>) -> Int {
         range.lowerBound + Int(below(UInt64(range.upperBound - range.lowerBound) + 1))
     }
 
     /// One of `choices`, all equally likely.
-    mutating func pick<T>(_ choices: [T]) -> T {
+    public mutating func pick<T>(_ choices: [T]) -> T {
         choices[Int(below(UInt64(choices.count)))]
     }
 
     /// An independent generator for one part of the simulation, so that a change in how often one
     /// part draws does not affect the others.
-    mutating func split() -> SeededGenerator { SeededGenerator(seed: next()) }
+    public mutating func split() -> SeededGenerator { SeededGenerator(seed: next()) }
 }

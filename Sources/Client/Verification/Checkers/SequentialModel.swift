@@ -1,4 +1,4 @@
-/// The sequential specification of one object: what a correct single-threaded store would answer.
+/// The sequential specification of one object: what a correct single-threaded store would reply.
 public protocol SequentialModel {
     associatedtype State: Hashable
     associatedtype Call
@@ -14,10 +14,31 @@ public protocol SequentialModel {
     /// Calls of unknown outcome in the same class are interchangeable, so the search tries only the
     /// one invoked first. Nil if the call has no equivalent.
     static func symmetryClass(_ call: Call) -> Int?
+
+    /// Whether the call has left the state as it was. False is always safe; it makes counterexamples longer.
+    static func isRead(_ call: Call, _ result: Result?) -> Bool
+
+    /// Whether none of the other calls can depend on this one, so that a linearizable history stays so without it.
+    static func isDispensable(
+        _ entry: HistoryEntry<Call, Result>, among others: [HistoryEntry<Call, Result>]
+    ) -> Bool
+
+    /// The call and its result, for a user.
+    static func text(of call: Call, _ result: Result?) -> String
 }
 
 extension SequentialModel {
     public static func symmetryClass(_ call: Call) -> Int? { nil }
+
+    public static func isRead(_ call: Call, _ result: Result?) -> Bool { false }
+
+    public static func isDispensable(
+        _ entry: HistoryEntry<Call, Result>, among others: [HistoryEntry<Call, Result>]
+    ) -> Bool { isRead(entry.call, entry.result) }
+
+    public static func text(of call: Call, _ result: Result?) -> String {
+        "\(call)" + (result.map { " → \($0)" } ?? "")
+    }
 }
 
 /// One call on one object as a client saw it.
@@ -95,6 +116,44 @@ public enum RegisterModel: SequentialModel {
     public static func symmetryClass(_ call: Call) -> Int? {
         call == .delete ? 0 : nil
     }
+
+    public static func isRead(_ call: Call, _ result: Result?) -> Bool { call == .get }
+
+    public static func isDispensable(
+        _ entry: HistoryEntry<Call, Result>, among others: [HistoryEntry<Call, Result>]
+    ) -> Bool {
+        func mayHaveSeenIt(_ other: HistoryEntry<Call, Result>) -> Bool {
+            other.returned >= entry.invoked
+                && !others.contains {
+                    $0.call != .get && entry.returned < $0.invoked && $0.returned < other.invoked
+                }
+        }
+        return !others.contains { other in
+            switch (entry.call, other.result) {
+            case (.set(let value), .value(let seen?)), (.setExpiring(let value), .value(let seen?)):
+                value == seen
+            case (.set, .deleted(1)), (.setExpiring, .deleted), (.setExpiring, .value(nil)),
+                (.delete, .deleted(0)), (.delete, .value(nil)):
+                mayHaveSeenIt(other)
+            default: false
+            }
+        }
+    }
+
+    public static func text(of call: Call, _ result: Result?) -> String {
+        let command =
+            switch call {
+            case .set(let value), .setExpiring(let value): "SET \(value)"
+            case .get: "GET"
+            case .delete: "DEL"
+            }
+        return switch result {
+        case nil: command
+        case .ok: "\(command) → OK"
+        case .value(let value): "\(command) → \(value.map { "\($0)" } ?? "nil")"
+        case .deleted(let count): "\(command) → \(count)"
+        }
+    }
 }
 
 /// A counter that only increases, by one.
@@ -118,6 +177,8 @@ public enum CounterModel: SequentialModel {
     public static func symmetryClass(_ call: Call) -> Int? {
         call == .increment ? 0 : nil
     }
+
+    public static func isRead(_ call: Call, _ result: Int64?) -> Bool { call == .get }
 }
 
 /// A list to which unique elements are appended, and from whose front they are taken. The state is the list's
@@ -158,4 +219,23 @@ public enum ListModel: SequentialModel {
     }
 
     public static func symmetryClass(_ call: Call) -> Int? { call == .pop ? 0 : nil }
+
+    public static func isRead(_ call: Call, _ result: Result?) -> Bool {
+        call == .range || result == .popped(nil)
+    }
+
+    public static func text(of call: Call, _ result: Result?) -> String {
+        let command =
+            switch call {
+            case .push(let element): "RPUSH \(element)"
+            case .pop: "LPOP"
+            case .range: "LRANGE"
+            }
+        return switch result {
+        case nil: command
+        case .length(let length): "\(command) → length \(length)"
+        case .popped(let element): "\(command) → \(element.map { "\($0)" } ?? "nil")"
+        case .elements(let elements): "\(command) → \(elements)"
+        }
+    }
 }
