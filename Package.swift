@@ -312,7 +312,7 @@ let targets: [Target] = [
             "ObjectStorage", "Replay", "Replication", "Search", "Tenants", "Tiering",
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
-            "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", arguments,
+            "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", "Verification", arguments,
         ]),
     program(
         "skein-gateway", at: "Sources/Programs/skein-gateway",

@@ -65,6 +65,7 @@ SUBCOMMANDS = {
     "tiering": ("tiering:main", "nodes with more data than memory: snapshots, damage, full disks and a change of engine"),
     "torture": ("torture:main", "five real nodes under load, with injected faults"),
     "upgrade": ("upgrade:main", "a rolling upgrade under load"),
+    "verify": ("verify.main:main", "skein verify: on Skein under faults, on Redis with Sentinel, and when it is interrupted"),
 }
 
 

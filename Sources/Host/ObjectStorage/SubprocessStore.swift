@@ -110,13 +110,16 @@ private final class S3Process: Sendable {
         return poll(&hangup, 1, 0) == 0
     }
 
-    /// `SKEIN_S3`, or the file beside this program, or else a name to look up in `PATH`.
     private static var program: String {
-        if let path = getenv("SKEIN_S3") { return String(cString: path) }
-        var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
-        _ = readlink("/proc/self/exe", &path, Int(PATH_MAX))
-        let folder = path.prefix(path.lastIndex(of: UInt8(ascii: "/")) ?? 0)
-        let beside = String(decoding: folder, as: UTF8.self) + "/skein-s3"
-        return access(beside, X_OK) == 0 ? beside : "skein-s3"
+        getenv("SKEIN_S3").map { String(cString: $0) } ?? programBesideThisOne("skein-s3")
     }
+}
+
+/// The path of the program with this name in the running program's directory, or else the name, to look up in `PATH`.
+public func programBesideThisOne(_ name: String) -> String {
+    var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
+    _ = readlink("/proc/self/exe", &path, Int(PATH_MAX))
+    let folder = path.prefix(path.lastIndex(of: UInt8(ascii: "/")) ?? 0)
+    let beside = String(decoding: folder, as: UTF8.self) + "/" + name
+    return access(beside, X_OK) == 0 ? beside : name
 }

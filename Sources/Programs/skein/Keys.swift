@@ -21,9 +21,13 @@ struct Database: ParsableArguments {
 
     func connect(first: Int = 0) throws -> NodeConnection {
         let connection = try member.connect(first: first)
+        try select(on: connection)
+        return connection
+    }
+
+    func select(on connection: NodeConnection) throws {
         let number = try number ?? member.login.location?.database ?? 0
         if number != 0 { try connection.call(["SELECT", "\(number)"]) }
-        return connection
     }
 }
 

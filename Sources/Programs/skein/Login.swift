@@ -129,6 +129,14 @@ struct Login: ParsableArguments {
         return connection
     }
 
+    /// Makes later logins ignore the variables that describe the user's own cluster.
+    static func forgetEnvironment() {
+        for name in ["URL", "USER", "PASSWORD", "CACERT", "CERT", "KEY", "CLUSTER_SECRET_FILE"] {
+            unsetenv("SKEIN_" + name)
+        }
+        unsetenv("REDISCLI_AUTH")
+    }
+
     static func environment(_ name: String) -> String? {
         bytes(of: name).map { String(decoding: $0, as: UTF8.self) }
     }

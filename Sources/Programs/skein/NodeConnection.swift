@@ -97,7 +97,9 @@ final class NodeConnection {
         var next = found
         while let address = next?.pointee {
             next = address.ai_next
-            let descriptor = socket(address.ai_family, address.ai_socktype, address.ai_protocol)
+            let descriptor = socket(
+                address.ai_family, address.ai_socktype | Int32(SOCK_CLOEXEC.rawValue),
+                address.ai_protocol)
             guard descriptor >= 0 else { continue }
             var isOn: Int32 = 1
             setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &isOn, 4)

@@ -15,7 +15,7 @@ struct Skein: ParsableCommand {
         version: "skein \(buildVersion)",
         subcommands: [
             Status.self, Top.self, Get.self, Put.self, Delete.self, List.self, Watch.self,
-            Bench.self, Events.self,
+            Bench.self, Verify.self, Events.self,
             Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self, Import.self,
             Export.self, Recover.self, Promote.self, Config.self, Secret.self, Etcd.self,
             ArchiveCommand.self,

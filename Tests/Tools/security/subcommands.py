@@ -27,6 +27,7 @@ CASES = {
     "etcd delete": ("team --yes", "deleted team"),
     "watch": ("load: --limit 1", "set\tload:"),
     "bench": ("-d 0.1 -c 2 --keys 5", "PER SECOND"),
+    "verify": ("-d 1 --report {site}/verify.html", "No anomaly"),
     "top": ("", "commands/s"),
     "config set": ("maxclients 900", "n3: ok"),
     "config get": ("maxclients", "maxclients 900"),

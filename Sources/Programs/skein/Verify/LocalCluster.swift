@@ -1,0 +1,150 @@
+import Glibc
+import ObjectStorage
+import Server
+
+/// Three nodes in a temporary directory, for `skein verify --local`. They end with this process, however that ends.
+final class LocalCluster {
+    static let names = ["n1", "n2", "n3"]
+
+    /// The node's process, which leads a process group, and the socket whose closing kills it.
+    private typealias Child = (id: pid_t, lifeline: Int32)
+
+    /// `$0` is the server. The subshell outlives this process, and only to kill the node.
+    private static let script =
+        #"trap '' HUP; exec 3<&0; (read -r _ <&3; kill -9 0) & exec "$0" "$1.conf" >>"$1.log" 2>&1"#
+
+    let directory: String
+    /// Where the nodes serve clients.
+    let addresses: [String]
+    var keepsFiles = false
+    private var children: [String: Child] = [:]
+    private var earlierCrashes: [String] = []
+
+    init() throws {
+        let ports = try Self.freePorts(2 * Self.names.count)
+        addresses = Self.names.indices.map { "127.0.0.1:\(ports[2 * $0])" }
+        var template = Array(
+            ((Login.environment("TMPDIR") ?? "/tmp") + "/skein-verify-XXXXXX").utf8CString)
+        guard
+            let made = template.withUnsafeMutableBufferPointer({
+                mkdtemp($0.baseAddress!).map { String(cString: $0) }
+            })
+        else { throw Self.failure("create a temporary directory") }
+        directory = made
+        let members = Self.names.enumerated().map { "\($1)=127.0.0.1:\(ports[2 * $0 + 1])" }
+        for (at, name) in Self.names.enumerated() {
+            let text = """
+                node-name \(name)
+                port \(ports[2 * at])
+                cluster-port \(ports[2 * at + 1])
+                dir "\(directory)/\(name)"
+                initial-cluster \(members.joined(separator: ","))
+                initial-groups 4
+                auto-merge no
+
+                """
+            guard let file = fopen("\(directory)/\(name).conf", "we"), fputs(text, file) >= 0,
+                fclose(file) == 0
+            else { throw Self.failure("write to \(directory)") }
+        }
+    }
+
+    /// Starts the nodes that are down, and does not wait for them.
+    func start() throws {
+        let server = programBesideThisOne("skein-server")
+        for name in Self.names where children[name] == nil {
+            children[name] = try spawn(["sh", "-c", Self.script, server, "\(directory)/\(name)"])
+        }
+    }
+
+    func kill(_ name: String) {
+        noteCrash(of: name)
+        guard let child = children.removeValue(forKey: name) else { return }
+        Glibc.kill(-child.id, SIGKILL)
+        close(child.lifeline)
+        while waitpid(child.id, nil, 0) < 0, errno == EINTR {}
+    }
+
+    func setPaused(_ isPaused: Bool, _ name: String) {
+        if let child = children[name] { Glibc.kill(child.id, isPaused ? SIGSTOP : SIGCONT) }
+    }
+
+    /// A line for each time that a node has ended by itself.
+    var crashes: [String] {
+        Self.names.forEach(noteCrash)
+        return earlierCrashes
+    }
+
+    /// Kills the nodes, and removes their files unless it `keepsFiles`.
+    func remove() {
+        Self.names.forEach(kill)
+        guard !keepsFiles, let child = try? spawn(["rm", "-rf", "--", directory]) else { return }
+        while waitpid(child.id, nil, 0) < 0, errno == EINTR {}
+        close(child.lifeline)
+    }
+
+    private func noteCrash(of name: String) {
+        guard let child = children[name], waitpid(child.id, nil, WNOHANG) == child.id else {
+            return
+        }
+        children[name] = nil
+        close(child.lifeline)
+        let log = (try? TextFile.read("\(directory)/\(name).log")) ?? ""
+        earlierCrashes.append(
+            "\(name) has ended by itself: \(log.split(separator: "\n").last ?? "")")
+    }
+
+    /// In a process group of its own, which Ctrl-C does not reach.
+    private func spawn(_ words: [String]) throws -> Child {
+        var ends: [Int32] = [-1, -1]
+        guard
+            socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0
+        else { throw Self.failure("create a socket") }
+        defer { close(ends[1]) }
+        var (actions, attributes) = (posix_spawn_file_actions_t(), posix_spawnattr_t())
+        posix_spawn_file_actions_init(&actions)
+        posix_spawnattr_init(&attributes)
+        let arguments: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
+        defer {
+            posix_spawn_file_actions_destroy(&actions)
+            posix_spawnattr_destroy(&attributes)
+            for argument in arguments { free(argument) }
+        }
+        posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO)
+        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETPGROUP))
+        var id: pid_t = 0
+        let code = posix_spawnp(&id, words[0], &actions, &attributes, arguments, environ)
+        guard code == 0 else {
+            close(ends[0])
+            throw Self.failure("start \(words[0])", code)
+        }
+        return (id, ends[0])
+    }
+
+    /// Below the ports that the kernel gives to outgoing connections, which could take one while its node is down.
+    private static func freePorts(_ count: Int) throws -> [Int] {
+        let free = (30_000..<32_700).shuffled().lazy.filter { port in
+            let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+            defer { close(descriptor) }
+            var address = sockaddr_in()
+            (address.sin_family, address.sin_port) = (
+                sa_family_t(AF_INET), in_port_t(port).bigEndian
+            )
+            return withUnsafeBytes(of: address) {
+                bind(
+                    descriptor, $0.assumingMemoryBound(to: sockaddr.self).baseAddress,
+                    socklen_t($0.count)) == 0
+            }
+        }
+        var ports: [Int] = []
+        for port in free {
+            ports.append(port)
+            if ports.count == count { return ports }
+        }
+        throw failure("find free ports")
+    }
+
+    private static func failure(_ action: String, _ code: Int32 = errno) -> ConnectionError {
+        ConnectionError("cannot \(action): \(String(cString: strerror(code)))")
+    }
+}

@@ -1,0 +1,1 @@
+"""`skein verify` on real servers."""

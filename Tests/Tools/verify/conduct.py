@@ -1,0 +1,91 @@
+"""It causes the faults that it says, touches only its own keys, and leaves nothing behind."""
+
+import glob
+import signal
+import time
+
+from .. import nodes
+from ..trials import TOOL, run, same, trial, wait
+from .support import Verification, replied, verify
+
+
+def local_nodes(site):
+    return run("pgrep", "-f", "skein-server %s/" % site.dir, code=None).split()
+
+
+def faults(result):
+    return [event["text"] for event in result["events"]]
+
+
+@trial
+def local_cluster(site):
+    # The user's own cluster must stay out of it.
+    running = Verification(site, "--local", "-d", 600, env=["SKEIN_URL=rediss://user:secret@127.0.0.1:1"])
+    for text in "transfer the leadership", "merge groups", "resume n", "restart n1, n2, n3":
+        running.wait_for(text)
+    wait(lambda: any("restart n%d\n" % n in running.output() for n in (1, 2, 3)), "one node was killed", 90)
+    running.process.send_signal(signal.SIGTERM)
+    result = running.result(0)
+    assert len(replied(result)) == 4 and min(replied(result).values()) > 50 and result["outages"], result
+    same([result["warnings"], local_nodes(site), glob.glob(site.path("skein-verify-*"))], [[], [], []])
+    assert "class=outage" in running.html() and "<polyline" in running.html()
+    return "%d commands, %d outages" % (sum(replied(result).values()), len(result["outages"]))
+
+
+@trial
+def local_nodes_end_with_it(site):
+    running = Verification(site, "--local")
+    running.wait_for("verifying Skein")
+    assert local_nodes(site)
+    running.kill()
+    wait(lambda: not local_nodes(site), "the nodes have ended")
+
+
+@trial
+def faults_are_undone(site):
+    skein = site.skein(3, "initial-groups 2", "auto-merge no")
+    running = Verification(site, "-p", skein.base, "--faults", "-d", 600)
+    running.wait_for("transfer the leadership")
+    running.wait_for("split group")
+    running.process.send_signal(signal.SIGINT)
+    result = running.result(0)
+    same([result["warnings"], len(site.client(skein.base)("SKEIN.GROUPS"))], [[], 2], faults(result))
+
+
+@trial
+def only_its_prefix_also_when_interrupted(site):
+    """As the user of docs/verify.md, who may touch no other key, while a node is killed."""
+    skein = site.skein(3, "initial-groups 4")
+    client = site.client(skein.base)
+    others = [b"skein:verify:other:register:0", b"register:0", b"queue:0"]
+    client.many([["SET", key, "mine"] for key in others])
+    same(client("ACL SETUSER verify on >secret ~skein:verify:* +@all -@dangerous -@admin"), "OK")
+    hosts = ",".join("127.0.0.1:%d" % port for port in skein.ports)
+    running = Verification(site, "-h", hosts, "--user", "verify", "-d", 600, env=["SKEIN_PASSWORD=secret"])
+    wait(lambda: client("DBSIZE") > 30, "it has keys")
+    skein.kill(3)
+    time.sleep(2)
+    running.process.send_signal(signal.SIGINT)
+    result = running.result(0)
+    assert any(text.startswith("127.0.0.1:%d fails" % skein.ports[2]) for text in faults(result)), result
+    same([sorted(client("KEYS *")), client("MGET", *others), result["warnings"]], [sorted(others), [b"mine"] * 3, []])
+
+
+@trial
+def mistakes(site):
+    skein, redis = site.skein(1), site.redis("redis7")
+    client = site.client(skein.base)
+    same(client("ACL SETUSER plain on nopass ~* +@all -@scripting"), "OK")
+    result = verify(site, "-p", skein.base, "--user", "plain", "-d", 600, code=2)
+    assert result["verdict"] == "inconclusive" and "NOPERM" in result["obstacles"][0] and not result["anomalies"], result
+    same(client("DBSIZE"), 0)
+    replica = site.redis("redis7", "--replicaof", "127.0.0.1", str(redis.port))
+    for arguments, text in [
+        (["-p", nodes.free_port()], "cannot connect"), (["-p", replica.port], "takes no writes: READONLY"),
+        (["-p", redis.port, "--faults"], "only with Skein"), (["-p", redis.port, "--sentinel", "main"], "knows no primary main"),
+        (["-p", skein.base, "--report", site.path("no/report.html")], "cannot write the report"),
+    ]:
+        error = verify(site, *arguments, code=2)["error"]
+        assert text in error, error
+    for arguments in ["--local", "-p", 1], ["-d", 86_400], ["--clients", 0]:
+        run(TOOL, "verify", *arguments, code=64)
