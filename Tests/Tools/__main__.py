@@ -48,6 +48,7 @@ SUBCOMMANDS = {
     "differential": ("differential.main:main", "random commands, with every reply compared with redis-server's"),
     "documents": ("documents.main:main", "JSON and Bloom filters: redis-py's tests, a model, hostile input and costs"),
     "etcd": ("etcd.main:main", "the etcd API, compared with etcd, and used by etcdctl, Kubernetes and Patroni"),
+    "formats": ("formats:main", "the data directories, backups and archives of earlier versions can still be read"),
     "fuzz": ("fuzz.main:main", "coverage-guided fuzzing of the parsers of JSON documents and Bloom filters"),
     "hostile": ("hostile.scripting:main", "Lua scripts that try to crash, stall or take over a node"),
     "hostile --memory": ("hostile.memory:main", "commands that allocate more than the nodes have"),
