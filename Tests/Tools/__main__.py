@@ -63,6 +63,7 @@ SUBCOMMANDS = {
     "search": ("search.main:main", "secondary indexes: client libraries and their tests, a model, faults, hostile input and costs"),
     "security": ("security.main:main", "attacks on all ports; TLS, users, tokens and encrypted files"),
     "security --fuzz": ("security.fuzzing:main", "random tokens, headers, paths and bodies for the HTTP gateway, without a login"),
+    "soak": ("soak.main:main", "two hours with every feature on, under faults: no anomaly, no crash and no leak"),
     "tiering": ("tiering:main", "nodes with more data than memory: snapshots, damage, full disks and a change of engine"),
     "torture": ("torture:main", "five real nodes under load, with injected faults"),
     "upgrade": ("upgrade:main", "a rolling upgrade under load"),

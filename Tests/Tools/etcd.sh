@@ -41,7 +41,7 @@ if [ "${1:-}" = --benchmark ]; then
         export GO111MODULE=off CGO_ENABLED=0 GOROOT="$unpacked/usr/lib/go-1.24" GOPATH="$unpacked/usr/share/gocode" GOCACHE="$unpacked/go-cache"
         "$GOROOT/bin/go" build -o "$unpacked/usr/bin/benchmark"
     )
-else
+elif [ "${1:-}" != --client ]; then
     need_storage_engines
     need /usr/bin/pg_ctlcluster postgresql
     if command -v micromamba >/dev/null 2>&1; then need_kubernetes; fi
