@@ -1,5 +1,8 @@
 # What `scripts/test deployment` needs. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
 case "${1:-}" in
+    tutorial)
+        need_programs skein skein-gateway skein-s3 skein-operator
+        need ip iproute2 unshare util-linux openssl openssl curl curl /usr/bin/redis-cli redis-tools ;;
     lint | render)
         need_programs
         need systemd-analyze systemd
