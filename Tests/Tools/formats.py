@@ -1,4 +1,5 @@
 """Reads the data directories, backups and archives that earlier versions wrote: the files in Tests/Formats.
+The trial `names` checks that their directives, commands, options, metrics, routes and fields still exist.
 
 A released version's files are never made again. If a trial fails, the change would strand users' data."""
 
@@ -12,7 +13,7 @@ import subprocess
 import sys
 import tarfile
 
-from . import ROOT, SERVER, nodes, trials
+from . import ROOT, SERVER, names, nodes, trials
 from .migration.support import KINDS, Error, Site, build, contents, random_write
 from .trials import TOOL, run, same, wait
 
@@ -154,15 +155,36 @@ def read(site, fixture, source):
     return "%d keys and replies" % len(expected)
 
 
+def current_names(site):
+    path, port = configure(site, site.dir, "node")
+    start(site, path, port)
+    client = site.client(port)
+    wait(lambda: client("DEL k") == 0, "the node takes writes")
+    return names.current(client)
+
+
+def keeps_names(site):
+    found = current_names(site)
+    promised = {pair for path in glob.glob(FOLDER + "/*-names.txt") for pair in names.read(path)}
+    assert promised, "no names are recorded"
+    same(sorted((kind, name) for kind, name in promised if name not in found[kind]), [], "names that are gone")
+    return "%d names" % len(promised)
+
+
 def main():
     if sys.argv[1:] == ["--record"]:
         version = ".".join(run(SERVER, "--version").split()[1].split(".")[:2])
-        for name in "plain", "encrypted":
+        for name in "plain", "encrypted", "names":
             with contextlib.ExitStack() as cleanup:
                 directory = nodes.new_directory("skein-formats-", None)
                 cleanup.callback(shutil.rmtree, directory)
-                record(Site(directory, cleanup), os.path.join(FOLDER, "%s-%s.tar.xz" % (version, name)), name == "encrypted")
+                site, target = Site(directory, cleanup), os.path.join(FOLDER, "%s-%s" % (version, name))
+                if name == "names":
+                    names.write(target + ".txt", current_names(site))
+                else:
+                    record(site, target + ".tar.xz", name == "encrypted")
         return 0
+    trials.TRIALS["names"] = keeps_names
     for fixture in sorted(glob.glob(FOLDER + "/*.tar.xz")):
         for source in "directory", "backup", "archive":
             name = "%s.%s" % (source, os.path.basename(fixture).removesuffix(".tar.xz"))
