@@ -50,11 +50,12 @@ def systemd_example(site):
 
 @trial
 def scheduled_backups(site):
-    """The cron job and the systemd service of docs/operations.md, with no more environment than these give."""
+    """The cron job and the systemd service of docs/full-backups.md, with no more environment than these give."""
     cluster = Production(site)
     node = cluster.members[0]
     cluster.client().ok("SET", "key", "value")
-    _, cron, service, _ = (text.replace("10.0.0.1:6379", "localhost:%d" % node.tls) for text in printed("operations.md", "Backups"))
+    cron, service, _ = (text.replace("10.0.0.1:6379", "localhost:%d" % node.tls)
+                        for text in printed("full-backups.md", "Scheduling backups"))
     *variables, job = cluster.localized(cron).splitlines()
     user, command = job.split(None, 6)[5:]
     assert user == "skein" and "User=skein" in service and "%" not in cron + service
