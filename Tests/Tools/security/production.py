@@ -1,4 +1,4 @@
-"""A cluster that is set up by the production checklist of docs/security.md, for the trials of any tool."""
+"""A cluster that is set up by the checklist of docs/production.md, for the trials of any tool."""
 
 import base64
 import json
@@ -28,7 +28,7 @@ class Production:
 
     def __init__(self, site, count=3, *lines, gateway=False, start=True):
         self.site = site = Site(site.directory, site.cleanup)
-        secrets, self.directories, directives, tokens, self.check = printed("security.md", "Production checklist")
+        secrets, self.directories, directives, tokens, self.check = printed("production.md", "Steps")
         self.authority = site.authority()
         for source, name in zip(self.authority.issue("node"), ("node.crt", "node.key")):
             os.rename(source, site.path(name))
