@@ -46,6 +46,7 @@ SUBCOMMANDS = {
     "deployment haproxy": ("deployment.haproxy:main", "HAProxy in front of a cluster that loses nodes"),
     "deployment package": ("deployment.debian:main", "installs the Debian package, and runs a node from it"),
     "deployment tutorial": ("deployment.tutorial:main", "the commands of docs/tutorial.md, on four imitated machines"),
+    "deployment image": ("deployment.image:main", "builds the container image without an engine, and runs a cluster from it"),
     "differential": ("differential.main:main", "random commands, with every reply compared with redis-server's"),
     "documents": ("documents.main:main", "JSON and Bloom filters: redis-py's tests, a model, hostile input and costs"),
     "etcd": ("etcd.main:main", "the etcd API, compared with etcd, and used by etcdctl, Kubernetes and Patroni"),

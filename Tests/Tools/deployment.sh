@@ -11,5 +11,10 @@ case "${1:-}" in
         need_programs skein-gateway
         need haproxy haproxy
         need_redis_cli ;;
-    package) need_programs skein skein-gateway skein-s3 ;;
+    package) need_programs skein skein-gateway skein-s3 skein-operator ;;
+    image)
+        need_programs skein skein-gateway skein-s3 skein-operator
+        need umoci umoci crun crun ip iproute2 openssl openssl
+        need_minio
+        need_pypi deployment-tools --requirement "$root/Tests/Tools/deployment/requirements.txt" ;;
 esac

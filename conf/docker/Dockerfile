@@ -1,32 +1,38 @@
-# An image with a node, the administration tool, the HTTP gateway, the S3 client, the Kubernetes operator and redis-cli.
-# Build it in the repository's folder:
+# An image with the Debian package (a node, the administration tool, the HTTP gateway, the S3 client, the Kubernetes
+# operator) and redis-cli. Build it in the repository's folder:
 #
 #   docker build -f conf/docker/Dockerfile -t skein --build-arg SKEIN_COMMIT="$(git rev-parse --short=12 HEAD)" .
 #
-# Both stages use the same Debian, because the programs link its libc and libuv.
+# `scripts/build --image` needs no container engine. It replaces the stage `packages` by a directory, and BASE by a Debian
+# that it installs itself.
+
+# The same Debian as that which compiles, because the programs link its libraries.
+ARG BASE=debian:bookworm-slim
 
 FROM swift:6.3-bookworm AS build
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends libuv1-dev liblz4-dev libxxhash-dev liblua5.1-0-dev libssl-dev \
-        librocksdb-dev zlib1g-dev rapidjson-dev libcbor-dev libre2-dev libstemmer-dev libutf8proc-dev \
-    && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY . .
 ARG SKEIN_COMMIT=unknown
 # The cache keeps what was compiled, so that a small change does not build everything again.
-RUN --mount=type=cache,sharing=locked,target=/src/.build scripts/build --install /out --operator
+RUN --mount=type=cache,sharing=locked,target=/src/.build scripts/build --package /out
 
-FROM debian:bookworm-slim
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends libuv1 liblz4-1 libssl3 libcbor0.8 libstdc++6 redis-tools \
-        librocksdb7.8 libsqlite3-0 zlib1g ca-certificates \
-    && rm -rf /var/lib/apt/lists/* \
-    && groupadd --gid 1000 skein \
+FROM scratch AS packages
+COPY --from=build /out/*.deb /
+
+FROM $BASE
+# The package recommends what is loaded at run time: RocksDB, SQLite and the CA certificates. It keeps a user that exists.
+# hadolint ignore=DL3015
+RUN --mount=type=bind,from=packages,target=/mnt \
+    groupadd --gid 1000 skein \
     && useradd --uid 1000 --gid skein --no-create-home --home-dir /data --shell /usr/sbin/nologin skein \
-    && install -d -m 0700 -o skein -g skein /data /secret
-COPY --from=build /out/ /usr/local/bin/
-COPY conf/docker/entrypoint conf/docker/serves conf/docker/skein-pod /usr/local/bin/
-COPY conf/docker/skein.conf /etc/skein/skein.conf
+    && install -d -m 0700 -o skein -g skein /data /secret \
+    && apt-get update \
+    && DEBIAN_FRONTEND=noninteractive apt-get install -y --install-recommends /mnt/skein_*.deb redis-tools \
+    && apt-get clean \
+    && rm -rf /var/lib/apt/lists/*
+# Whatever the umask of the clone was.
+COPY --chmod=755 conf/docker/entrypoint conf/docker/serves conf/docker/skein-pod /usr/local/bin/
+COPY --chmod=644 conf/docker/skein.conf /etc/skein/skein.conf
 
 # A number, so that Kubernetes can tell that it is not root.
 USER 1000:1000

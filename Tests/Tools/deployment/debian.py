@@ -18,6 +18,7 @@ from ..resp import call
 from .haproxy import expect
 
 AS_ROOT = [] if os.geteuid() == 0 else ["sudo"]
+PROGRAMS = "skein", "skein-server", "skein-gateway", "skein-s3", "skein-operator"
 
 
 def output(*command, **options):
@@ -47,10 +48,11 @@ def main():
         output(ROOT + "/scripts/build", "--package", work, env=dict(os.environ, SKEIN_SERVER=SERVER))
         with tarfile.open(*glob.glob(work + "/*.tar.gz")) as archive:
             names = {name.partition("/")[2] for name in archive.getnames()}
-        expect({"bin/skein", "bin/skein-server", "bin/skein-gateway", "bin/skein-s3", "skein.conf", "skein-server.service"} <= names,
+        expect({"bin/" + name for name in PROGRAMS} | {"skein.conf", "skein-server.service"} <= names,
                "the tarball has the programs, the configuration and the unit")
 
         install(*glob.glob(work + "/*.deb"), root)
+        expect(set(os.listdir(root + "/usr/bin")) == set(PROGRAMS), "the Debian package has the programs")
         expect("\nskein:" in output("cat", root + "/etc/passwd"), "the user exists")
         with gzip.open(root + "/usr/share/man/man1/skein-recover.1.gz", "rt") as page:
             expect("skip\\-command" in page.read(), "a subcommand's manual page lists its options")

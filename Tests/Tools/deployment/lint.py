@@ -90,9 +90,6 @@ def check_operator():
     check_schemas(of_kind.values())
     if of_kind["CustomResourceDefinition"]["metadata"].get("annotations", {}).get("helm.sh/resource-policy") != "keep":
         problems.append("helm uninstall would delete every SkeinCluster")
-    with open("conf/docker/Dockerfile", encoding="utf-8") as file:
-        if not re.search(r"scripts/build --install \S+ --operator", file.read()):
-            problems.append("the image lacks skein-operator")
 
 
 def check_node(configuration, arguments, secret="0" * 64):

@@ -1,4 +1,4 @@
-"""Images without a registry: this machine's libraries and tools, with Skein's files where conf/docker/Dockerfile puts them.
+"""Images without a registry: this machine's libraries and tools, with the files that conf/docker/Dockerfile adds.
 
     skein:TAG                       the programs under test; the registry is ignored
     skein:crashing                  the server and the operator exit with 1
