@@ -1,3 +1,4 @@
+internal import NIOConcurrencyHelpers
 internal import Tracing
 
 /// The span of one call of the client, and the tag that lets the node log and time its commands (`SKEIN.TAG`).
@@ -7,9 +8,15 @@ struct CommandTrace: Sendable {
     private let span: (any Tracing.Span)?
     private let name: String
     private let requestID: String?
+    /// When the span has ended, in nanoseconds since 1970. The node's report follows the reply, so it may come later.
+    private let endedAt = NIOLockedValueBox<UInt64?>(nil)
 
     private struct Time: TracerInstant {
         let nanosecondsSinceEpoch: UInt64
+
+        static var now: Time {
+            Time(nanosecondsSinceEpoch: DefaultTracerClock.now.nanosecondsSinceEpoch)
+        }
 
         static func < (left: Time, right: Time) -> Bool {
             left.nanosecondsSinceEpoch < right.nanosecondsSinceEpoch
@@ -52,30 +59,40 @@ struct CommandTrace: Sendable {
         guard let span else { return nil }
         span.attributes["server.address"] = node.host
         span.attributes["server.port"] = node.port
-        let sent = DefaultTracerClock.now.nanosecondsSinceEpoch
+        let sent = Time.now.nanosecondsSinceEpoch
         let parent = span.context
         return (
             .random(in: 0 ... .max),
-            { [name] report in
-                let phases = report.map { UInt64(clamping: $0.integer ?? 0) * 1000 }
-                let total = phases.reduce(0, +)
-                let now = DefaultTracerClock.now.nanosecondsSinceEpoch
-                // Only durations come from the node, so its clock does not matter. The network gets equal time each way.
-                var time = sent + (max(now, sent + total) - sent - total) / 2
+            { [name, endedAt] report in
+                let received = endedAt.withLockedValue { $0 ?? Time.now.nanosecondsSinceEpoch }
+                let times = Self.place(
+                    microseconds: report.map { $0.integer ?? 0 }, from: sent, to: received
+                ).map(Time.init)
                 let tracer = InstrumentationSystem.tracer
-                let server = tracer.startSpan(
-                    name, context: parent, ofKind: .server, at: Time(nanosecondsSinceEpoch: time))
+                let server = tracer.startSpan(name, context: parent, ofKind: .server, at: times[0])
                 server.attributes["service.name"] = "skein-server"
-                for (phase, length) in zip(["queue", "sync", "replication", "apply"], phases) {
-                    let child = tracer.startSpan(
-                        phase, context: server.context, at: Time(nanosecondsSinceEpoch: time))
+                for (phase, at) in zip(["queue", "sync", "replication", "apply"], report.indices) {
+                    let child = tracer.startSpan(phase, context: server.context, at: times[at])
                     child.attributes["service.name"] = "skein-server"
-                    time += length
-                    child.end(at: Time(nanosecondsSinceEpoch: time))
+                    child.end(at: times[at + 1])
                 }
-                server.end(at: Time(nanosecondsSinceEpoch: time))
+                server.end(at: times[report.count])
             }
         )
+    }
+
+    /// The start of the first phase and the end of each, all within the time that the client waited. Times are nanoseconds.
+    ///
+    /// Only durations come from the node, so its clock does not matter. The network gets equal time each way. A node reads
+    /// its clock once per turn, possibly before the command was sent: phases that are too long are scaled down.
+    static func place(microseconds: [Int64], from sent: UInt64, to received: UInt64) -> [UInt64] {
+        let waited = received > sent ? received - sent : 0
+        let phases = microseconds.map { Double(max(0, $0)) * 1000 }
+        let total = phases.reduce(0, +)
+        let scale = total > Double(waited) ? Double(waited) / total : 1
+        var offsets = [max(0, Double(waited) - total) / 2]
+        for phase in phases { offsets.append(offsets[offsets.count - 1] + phase * scale) }
+        return offsets.map { sent + min(waited, UInt64($0)) }
     }
 
     func end(_ jobs: [Job], retries: Int) {
@@ -92,7 +109,12 @@ struct CommandTrace: Sendable {
             span.setStatus(SpanStatus(code: .error, message: kind))
             break
         }
-        span.end()
+        let now = endedAt.withLockedValue { endedAt in
+            let now = Time.now
+            endedAt = now.nanosecondsSinceEpoch
+            return now
+        }
+        span.end(at: now)
     }
 }
 
