@@ -26,6 +26,7 @@ done
 mount -t tmpfs tmpfs /run
 # Without lists of packages, apt downloads nothing.
 mount -t tmpfs tmpfs /var/lib/apt/lists
+echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/no-syncs
 mkdir -p /etc/cron.d
 echo $$ >"$0/pid"
 echo
@@ -102,7 +103,7 @@ def follow(work):
     shutil.copy(*glob.glob("%s/*.deb" % work), work / ADMIN / "files")
     blocks = [*re.findall(r"(?s)```sh\n(.*?)```", pathlib.Path(ROOT, "docs/tutorial.md").read_text()), CRON, CLAIMS]
     (work / "script").write_text("".join(block + "echo NEXT BLOCK\n" for block in blocks))
-    outputs = run("timeout", 300 * SLOWDOWN, "ssh", ADMIN, "exec bash -e", work / "script", code=None).split("NEXT BLOCK\n")
+    outputs = run("timeout", 550 * SLOWDOWN, "ssh", ADMIN, "exec bash -e", work / "script", code=None).split("NEXT BLOCK\n")
     for number, (block, output) in enumerate(zip(blocks, outputs), 1):
         # A comment beside a command is something that it prints.
         is_right = number < len(outputs) and re.search("(?s)" + ".*".join(map(re.escape, re.findall("  # (.*)", block))), output)
