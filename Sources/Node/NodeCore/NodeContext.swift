@@ -61,9 +61,11 @@ public struct NodeContext: ~Copyable {
     public var map: ClusterMap? { cluster.map }
 
     /// The cluster clock, in milliseconds; nil while there is none.
+    @inlinable
     public var clusterTime: Int64? { cluster.clockOffset.map { now.boot.milliseconds + $0 } }
 
-    /// The current event's time, for the replicas.
+    /// The current event's time, for the replicas. It is inlined, so that a read builds only the fields that it uses.
+    @inlinable @inline(__always)
     public var moment: Moment {
         Moment(
             now: now.boot, clock: clusterTime, ahead: cluster.ahead, liveness: liveness,
