@@ -22,8 +22,9 @@ public final class Indexer {
     /// Segments of dropped indexes, which are freed a few at a time.
     private var garbage: [Segment] = []
     private var (garbageBytes, freedBytes) = (0, 0)
-    /// The index that goes first in the next turn, so that none starves.
-    private var turn = 0
+    /// The indexes that go first in the next turn, and in the next turn that may build, so that none starves.
+    private var (turn, buildTurn) = (0, 0)
+    private(set) var writeBudget = WriteBudget()
     /// False while the node has no memory for more.
     private(set) var mayGrow = true
     var uploads = Uploads()
@@ -56,7 +57,7 @@ public final class Indexer {
     /// Whether `maintain` could do something now.
     public var hasWork: Bool {
         !changes.isEmpty || !garbage.isEmpty
-            || mayGrow && active.contains { !$0.isReady && !$0.awaitsValues }
+            || active.contains { mayGrow ? !$0.isReady && !$0.awaitsValues : $0.needsOnlyRewrites }
     }
     /// Whether it has neither indexes nor garbage.
     public var isUnused: Bool { indexes.isEmpty && garbage.isEmpty }
@@ -68,7 +69,7 @@ public final class Indexer {
     /// Does a slice of work, and renews the allowance of queries. Call it once per turn, outside speculative executions.
     ///
     /// - Parameters:
-    ///   - budget: for changed keys, in units of `Work`. Queries get an eighth as much.
+    ///   - budget: for changed keys, in units of `Work`: see `WriteBudget`. Queries get an eighth as much.
     ///   - building: limits and counts the work of scanning. It is separate, or a steady stream of writes would keep an
     ///     index from being built.
     ///   - mayGrow: whether the node has memory for more documents.
@@ -79,7 +80,8 @@ public final class Indexer {
         self.mayGrow = mayGrow
         allowance = budget / 8
         follow(keyspace)
-        var work = Work(budget: budget)
+        writeBudget.base = budget
+        var work = Work(budget: writeBudget.current)
         if let segment = garbage.popLast() {
             garbageBytes -= segment.heapBytes
             freedBytes += segment.heapBytes
@@ -91,7 +93,14 @@ public final class Indexer {
             index.readPending(from: keyspace, mayGrow: mayGrow, &work)
         }
         let unbuilt = active.filter(\.isBuilding)
-        if !unbuilt.isEmpty { build(unbuilt[turn % unbuilt.count], keyspace, &building) }
+        // Long turns are few, so scanning gets a share of each.
+        var share = Work(budget: writeBudget.hasInflow && work.spent > budget ? work.spent / 4 : 0)
+        if !unbuilt.isEmpty, !building.isExhausted || !share.isExhausted {
+            buildTurn += 1
+            build(unbuilt[buildTurn % unbuilt.count], keyspace, &building)
+            build(unbuilt[buildTurn % unbuilt.count], keyspace, &share)
+        }
+        writeBudget.endTurn(after: work)
         for index in active where index.isReady {
             index.settledBytes = index.heapBytes
             settledBytes += index.heapBytes
@@ -153,18 +162,24 @@ public final class Indexer {
         guard !changes.isEmpty else { return }
         var bytes = active.reduce(0) { $0 + $1.pending.heapBytes }
         var count = 0
+        writeBudget.hasInflow = true
         let isComplete = changes.drain { key, position in
             for index in indexes where !index.hasMissedKeys && index.definition.covers(key) {
                 activate(index)
                 bytes += key.count + 32
                 count += 1
+                index.changeCount += 1
+                // An index that is within its share of a limit does not pay for the others.
                 index.hasMissedKeys =
                     bytes > SearchLimits.allPendingBytesMax
+                    && index.pending.heapBytes > SearchLimits.allPendingBytesMax / indexes.count
                     || count > SearchLimits.changesPerTurnMax
+                        && index.changeCount > SearchLimits.changesPerTurnMax / indexes.count
                 if !index.hasMissedKeys { index.pending.add(key, position: position) }
             }
         }
         if !isComplete { activateAll() }
+        for index in active { index.changeCount = 0 }
         for index in active
         where exchange(&index.hasMissedKeys, with: false) || !isComplete
             || index.pending.heapBytes > SearchLimits.pendingBytesMax
@@ -180,14 +195,18 @@ public final class Indexer {
         garbageBytes += index.segmentBytes
     }
 
-    /// Scans the keyspace for an index, and for up to fifteen others that have come equally far.
+    /// Scans the keyspace for an index. Up to fifteen others that have come equally far take their keys from the same scan,
+    /// as long as those are few: `work` is not spent on reading them, so that a costly index does not hold up a cheap one.
+    ///
+    /// Segments that a split has left shared are rewritten even without memory, because that adds no document.
     func build(_ index: Index, _ keyspace: borrowing Keyspace, _ work: inout Work) {
-        while mayGrow, index.isBuilding, index.pending.count < 128, !work.isExhausted {
+        while index.isBuilding, !work.isExhausted {
             guard let start = index.nextScan(&work) else { continue }
+            guard mayGrow, index.pending.count < 128 else { return }
             var together = [index]
             for other in active
-            where together.count < 16 && other !== index && other.pending.count < 128
-                && other.nextScan(&work) == start
+            where together.count < 16 && other !== index && other.pending.count < 8
+                && !work.isExhausted && other.nextScan(&work) == start
             {
                 together.append(other)
             }
@@ -201,8 +220,8 @@ public final class Indexer {
             }
             for each in together {
                 each.noteScan(from: start, to: next == .start ? .max : next.raw)
-                each.readPending(from: keyspace, mayGrow: true, &work)
             }
+            index.readPending(from: keyspace, mayGrow: true, &work)
             if index.awaitsValues { return }
         }
     }
@@ -254,19 +273,5 @@ public final class Indexer {
                 "an index has changed without being active")
             index.checkInvariants(against: keyspace)
         }
-    }
-}
-
-extension Segment {
-    /// The segment narrowed to its positions within `bounds`; nil if there are none. It shares its arrays.
-    fileprivate func part(in bounds: Range<UInt64>) -> Segment? {
-        guard range.overlaps(bounds) else { return nil }
-        var part = self
-        part.range = range.clamped(to: bounds)
-        if part.range != range { part.isShared = true }
-        part.unscanned = unscanned.flatMap {
-            $0 < part.range.upperBound ? max($0, part.range.lowerBound) : nil
-        }
-        return part
     }
 }

@@ -38,7 +38,7 @@ public enum SearchLimits {
     static let segmentBytesMax = 4 << 20
     /// Bytes of the names that wait to be indexed. Beyond it, the index is rebuilt instead.
     static let pendingBytesMax = 64 << 20
-    /// The same for all indexes of a replica together.
+    /// The same for all indexes of a replica together. Only those beyond their equal share of it are rebuilt.
     static let allPendingBytesMax = 256 << 20
     /// The same for the keys that change at once, counted for each index that covers them.
     static let changesPerTurnMax = 250_000

@@ -18,15 +18,20 @@ private final class IndexedKeys {
         self.init(
             Keyspace(ranges: [.all], hash: SipHash(key0: 1, key1: 2), limits: EncodingLimits()))
         keyspace.register(Extensions(parts: [IndexCatalog()]))
-        let words = "PREFIX 1 d: SCHEMA n NUMERIC t TAG SORTABLE w TEXT".split(separator: " ")
-        var catalog = IndexCatalog()
-        try catalog.put(IndexDefinition(words.map { Array($0.utf8) }), named: bytes("i"), time: 0)
+        try create("i", "PREFIX 1 d: SCHEMA n NUMERIC t TAG SORTABLE w TEXT")
+    }
+
+    /// Adds an index.
+    func create(_ name: String, _ definition: String) throws {
+        var catalog = keyspace[IndexCatalog.self]
+        let words = definition.split(separator: " ").map { Array($0.utf8) }
+        try catalog.put(IndexDefinition(words), named: bytes(name), time: 0)
         keyspace.replace(catalog)
     }
 
     var segmentCount: Int { indexer.indexes[0].segments.count }
 
-    func set(_ number: Int, to value: Int, words: String? = nil) {
+    func set(_ number: Int, to value: Int, words: String? = nil, prefix: String = "d:") {
         let hash = HashValue(order: keyspace.order)
         for (field, text) in [
             ("n", "\(value)"), ("t", "t\(value % 7)"), ("w", words ?? "walking w\(value % 5)"),
@@ -34,7 +39,7 @@ private final class IndexedKeys {
             let (field, text) = (bytes(field), bytes(text))
             _ = hash.set(field.span, text.span, limits: keyspace.limits)
         }
-        let key = bytes("d:\(number)")
+        let key = bytes("\(prefix)\(number)")
         keyspace.set(key.span, in: 0, to: hash)
     }
 
@@ -159,6 +164,66 @@ private final class IndexedKeys {
         lower.indexer = Indexer.joining([lower.indexer, upper.indexer], for: lower.keyspace)
         try expectAgreement(model, lower)
         lower.settle()
+    }
+
+    @Test func `a split needs no memory`() throws {
+        let lower = try IndexedKeys()
+        let model = Dictionary(uniqueKeysWithValues: (0..<2000).map { ($0, $0 % 1000) })
+        for (number, value) in model.sorted(by: <) { lower.set(number, to: value) }
+        lower.settle()
+        let (catalog, before) = (lower.keyspace[IndexCatalog.self], lower.indexer.heapBytes)
+        let upper = IndexedKeys(lower.keyspace.split(at: HashSlot(4096)))
+        upper.keyspace.replace(catalog)
+        upper.indexer = lower.indexer.split(at: HashSlot(4096), for: upper.keyspace)
+        let after = lower.indexer.heapBytes + upper.indexer.heapBytes
+        #expect(after < before * 5 / 4)
+        for half in [lower, upper] { half.settle(mayGrow: false) }
+        try expectAgreement(model, lower, upper)
+    }
+
+    private static let longText = (0..<200).map { "w\($0)" }.joined(separator: " ")
+
+    @Test func `indexing and building keep up with steady writes`() throws {
+        let keys = try IndexedKeys()
+        for number in 0..<2000 { keys.set(number, to: 0, words: Self.longText) }
+        keys.settle()
+        try keys.create("new", "PREFIX 1 d: SCHEMA n NUMERIC")
+        // About eight times what the usual budget allows.
+        for write in 0..<4000 {
+            keys.set(write % 2000, to: write + 1, words: Self.longText)
+            if write % 40 == 39 { keys.maintain(budget: Work.millisecond) }
+        }
+        let states = keys.indexer.indexes.map(\.isReady)
+        #expect(states == [true, true])
+    }
+
+    @Test func `one burst of writes is indexed in short slices`() throws {
+        let keys = try IndexedKeys()
+        keys.settle()
+        for number in 0..<300 { keys.set(number, to: 0, words: Self.longText) }
+        for _ in 0..<10 { keys.maintain(budget: Work.millisecond) }
+        let left = keys.indexer.indexes[0].pending.count
+        #expect(left > 200)
+    }
+
+    @Test func `a burst that overwhelms other indexes does not discard this one`() throws {
+        let keys = try IndexedKeys()
+        for number in 0..<100 { try keys.create("h\(number)", "PREFIX 1 h: SCHEMA n NUMERIC") }
+        keys.settle()
+        for number in 0..<2600 { keys.set(number, to: 0, prefix: "h:") }
+        keys.set(1, to: 1)
+        keys.indexer.follow(keys.keyspace)
+        let states = keys.indexer.indexes.prefix(2).map(\.isBuilding)
+        #expect(states == [false, true])
+    }
+
+    @Test func `a costly build does not hold up a cheap one`() throws {
+        let keys = try IndexedKeys()
+        for number in 0..<2000 { keys.set(number, to: 0, words: Self.longText) }
+        try keys.create("cheap", "PREFIX 1 other: SCHEMA n NUMERIC")
+        for _ in 0..<20 { keys.maintain(budget: Work.millisecond) }
+        let states = keys.indexer.indexes.map(\.isReady)
+        #expect(states == [false, true])
     }
 
     @Test func `a rolled-back change is not indexed, and swapped databases are`() throws {

@@ -38,7 +38,6 @@ extension Replica {
         }
         indexesCheckedAt = state.applied
         guard let indexer = state.context.indexerIfNeeded() else { return nil }
-        // Enough for the writes that a turn can apply, so that indexing slows them down and does not fall behind.
         let budget = Work.millisecond * max(1, 16 / max(1, groups))
         var building = Work(budget: mayBuild ? Work.millisecond : 0)
         let hasFreed = indexer.maintain(

@@ -33,7 +33,8 @@ extension Indexer {
         defer { chargeQuery(20_000 + work.spent) }
         // The writes of this turn come first.
         var catchingUp = Work(
-            budget: index.isBuilding ? Work.millisecond / 2 : 16 * Work.millisecond)
+            budget: index.isBuilding
+                ? Work.millisecond / 2 : max(16 * Work.millisecond, writeBudget.current))
         defer { chargeQuery(catchingUp.spent) }
         index.readPending(from: keyspace, mayGrow: mayGrow, &catchingUp)
         build(index, keyspace, &catchingUp)

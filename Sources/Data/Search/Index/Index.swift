@@ -18,6 +18,8 @@ final class Index {
     var awaitsValues = false
     /// Too many keys have changed at once to be added to `pending`.
     var hasMissedKeys = false
+    /// The changed keys that the `Indexer` is handing to it now.
+    var changeCount = 0
     /// Nil while the `Indexer` lists it as active. Otherwise its `heapBytes`, which do not change meanwhile.
     var settledBytes: Int? = 0
     /// The latest document that could not be indexed.
@@ -34,6 +36,8 @@ final class Index {
 
     /// Whether it can be queried.
     var isReady: Bool { !isBuilding && pending.isEmpty }
+    /// Whether it is building, but has no keys to scan, as after a split or merge.
+    var needsOnlyRewrites: Bool { isBuilding && segments.allSatisfy { $0.unscanned == nil } }
     var heapBytes: Int { segmentBytes + segments.heapBytes + pending.heapBytes }
 
     /// The segment that has a position, or the next one.
@@ -182,8 +186,10 @@ final class Index {
             segments[old.lowerBound].range
             .lowerBound..<segments[old.upperBound - 1].range.upperBound
         let new = (ranges ?? [whole]).map { Segment(range: $0, copying: segments[old], definition) }
-        for segment in segments[old] {
+        for var segment in segments[old] {
             segmentBytes -= segment.heapBytes
+            // A shared one counts only a part of what was read.
+            segment.measure()
             work.spend(2 * (segment.heapBytes - segment.vectorBytes))
         }
         segmentBytes += new.reduce(0) { $0 + $1.heapBytes }

@@ -117,6 +117,22 @@ struct Segment {
         }
     }
 
+    /// The segment narrowed to its positions within `bounds`; nil if there are none. It shares its arrays, and counts a part
+    /// of their bytes.
+    func part(in bounds: Range<UInt64>) -> Segment? {
+        guard range.overlaps(bounds) else { return nil }
+        var part = self
+        part.range = range.clamped(to: bounds)
+        if part.range != range { part.isShared = true }
+        let width = Double(part.range.upperBound - part.range.lowerBound)
+        part.heapBytes = Int(
+            Double(heapBytes) * (width / Double(range.upperBound - range.lowerBound)))
+        part.unscanned = unscanned.flatMap {
+            $0 < part.range.upperBound ? max($0, part.range.lowerBound) : nil
+        }
+        return part
+    }
+
     // MARK: Reading
 
     /// The current document of a key.
