@@ -17,12 +17,15 @@ public protocol ClientTask {
     func finish(after error: String) -> TaskStep
     /// The memory that counts as its client's, in bytes. By default 0.
     var heldBytes: Int { get }
+    /// Whether it changes nothing, and may take long: it is then cancelled if its client has gone. By default not.
+    var isCancellable: Bool { get }
 }
 
 extension ClientTask {
     public func discardStep() -> Bool { false }
     public func finish(after error: String) -> TaskStep { .error(error) }
     public var heldBytes: Int { 0 }
+    public var isCancellable: Bool { false }
 }
 
 /// What a task does next.
@@ -83,6 +86,12 @@ public final class TaskRun {
     private let flags: LoggedCommand.Flags
 
     public var heldBytes: Int { task.heldBytes }
+
+    /// Whether to cancel it, given that its client has closed the connection. A client that has only half-closed it looks the
+    /// same, and gets the reply of a task that takes less than a second.
+    public func mayBeCancelled(now: Instant) -> Bool {
+        task.isCancellable && now - startedAt > .seconds(1)
+    }
 
     /// - Parameter importID: that of the client, if it is an importer.
     public init(_ task: any ClientTask, importID: UInt32? = nil, now: Instant) {

@@ -49,6 +49,7 @@ struct IndexTask: ClientTask {
     }
 
     var heldBytes: Int { job?.byteCount ?? 0 }
+    var isCancellable: Bool { [.search, .aggregate].contains(invocation.command) }
 
     mutating func discardStep() -> Bool {
         if inFlight == .update { lacking = [] }
@@ -58,6 +59,9 @@ struct IndexTask: ClientTask {
     func finish(after error: String) -> TaskStep {
         // The next query brings the remaining copies up to date.
         if hasChanged { return .reply { $0.ok() } }
+        if !hasDeleted, inFlight == .slices, error.hasPrefix("CLUSTERDOWN") {
+            return .error(error + ". A leader may also be overloaded by queries")
+        }
         guard hasDeleted, ["CLUSTERDOWN", "TRYAGAIN"].contains(where: error.hasPrefix) else {
             return .error(error)
         }

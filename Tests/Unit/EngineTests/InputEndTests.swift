@@ -34,6 +34,27 @@ import Testing
         #expect(isClosed(node, client))
     }
 
+    /// The query waits for its index, of which a turn builds some ten documents.
+    @Test(arguments: [(2, "*1\r\n:2\r\n"), (1000, "-ERR Cancelled")])
+    func `a query is cancelled only if it takes long`(documents: Int, expected: String) throws {
+        let node = try SingleNode()
+        let client = try node.open()
+        let words = (0..<2000).map { "w\($0)" }.joined(separator: ",")
+        for number in 0..<documents {
+            node.send("HSET \(number) w \(words)\r\n", client)
+            node.turn()
+        }
+        #expect(node.ask("DBSIZE\r\n", client).hasSuffix(":\(documents)\r\n"))
+        node.send("FT.CREATE i SCHEMA w TEXT\r\nFT.SEARCH i * LIMIT 0 0\r\n", client)
+        node.engine.inputEnded(client, now: node.now)
+        var reply = ""
+        for _ in 0..<100 where !isClosed(node, client) {
+            node.turn()
+            reply += node.output(client)
+        }
+        #expect(reply.utf8.starts(with: ("+OK\r\n" + expected).utf8), "\(reply)")
+    }
+
     @Test(arguments: ["", "GET a", "*2\r\n$3\r\nGET\r\n$100\r\nabc", "MULTI\r\nSET a 1\r\n"])
     func `an incomplete command does not delay the end`(text: String) throws {
         let node = try SingleNode()

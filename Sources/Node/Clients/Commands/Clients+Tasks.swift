@@ -24,6 +24,12 @@ extension Clients {
             sessions[index].pipeline.task = TaskRun(
                 make(), importID: sessions[index].migration.importID, now: context.now.boot)
         }
+        if sessions[index].input.hasEnded,
+            sessions[index].pipeline.task?.mayBeCancelled(now: context.now.boot) == true
+        {
+            return reply(
+                index, "ERR Cancelled, because the client has closed the connection", &context)
+        }
         // Each step has its own timeout, so the task as a whole has none.
         let session = sessions[index].id
         let hostReply = sessions[index].pipeline.hostReply.take()
