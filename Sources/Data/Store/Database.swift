@@ -19,6 +19,8 @@ struct Database: ~Copyable {
         var bytes = 0
         /// Bytes of its values in the cold tier.
         var coldBytes = 0
+        /// The part of `bytes` that is decoded copies of those values.
+        var cachedBytes = 0
     }
 
     private var tables: UnsafeMutablePointer<Table>?
@@ -96,18 +98,20 @@ struct Database: ~Copyable {
         unsafe blocks[slot / Self.slotsPerBlock].bytes += bytes
     }
 
-    /// The same for what they have in the cold tier.
-    mutating func charge(cold bytes: Int, slot: Int) {
+    /// The same for what they have in the cold tier, and for the part of their size that is decoded copies of it.
+    mutating func charge(cold bytes: Int, cached: Int, slot: Int) {
         guard let blocks = unsafe blocks else { invariantFailed("keys without tables") }
         coldBytes += bytes
         unsafe blocks[slot / Self.slotsPerBlock].coldBytes += bytes
+        unsafe blocks[slot / Self.slotsPerBlock].cachedBytes += cached
     }
 
     /// Bytes of the tables, items, cold values and expiries of a block of slots, and its keys' share of the ordered names.
+    /// Decoded copies do not count, or reads would make groups split and move.
     func bytes(inBlock block: Int) -> Int {
         invariant(block >= 0 && block < Self.blockCount, "no such block")
         guard let own = unsafe blocks.map({ unsafe $0[block] }) else { return 0 }
-        return own.bytes + own.coldBytes + expiries.bytes(inBlock: block)
+        return own.bytes - own.cachedBytes + own.coldBytes + expiries.bytes(inBlock: block)
             + fieldExpiries.bytes(inBlock: block)
             + names.bytes / max(1, count) * own.count
     }
@@ -271,7 +275,8 @@ struct Database: ~Copyable {
             unsafe blocks![block].count += moved.count
             count += moved.count
             charge(moved.bytes, slot: block * Self.slotsPerBlock)
-            charge(cold: moved.coldBytes, slot: block * Self.slotsPerBlock)
+            charge(
+                cold: moved.coldBytes, cached: moved.cachedBytes, slot: block * Self.slotsPerBlock)
         }
         expiries.absorb(&upper.expiries)
         fieldExpiries.absorb(&upper.fieldExpiries)
@@ -390,7 +395,7 @@ struct Database: ~Copyable {
         var timed = 0
         var cold = 0
         for block in 0..<Self.blockCount {
-            var inBlock = 0
+            var (inBlock, cached) = (0, 0)
             let (before, coldBefore) = (found, cold)
             for slot in block * Self.slotsPerBlock..<(block + 1) * Self.slotsPerBlock
             where unsafe !tables[slot].isUnused {
@@ -405,6 +410,7 @@ struct Database: ~Copyable {
                     }
                     found += item.heapBytes
                     cold += item.coldBytes
+                    cached += item.cachedBytes
                     item.checkValue()
                     invariant(
                         !isOrdered || names.contains(item.key)
@@ -417,6 +423,7 @@ struct Database: ~Copyable {
             invariant(unsafe found - before == blocks[block].bytes, "a block miscounts its bytes")
             invariant(
                 unsafe cold - coldBefore == blocks[block].coldBytes, "a block miscounts cold bytes")
+            invariant(unsafe cached == blocks[block].cachedBytes, "a block miscounts cached bytes")
             sum += inBlock
         }
         invariant(cold == coldBytes, "the database miscounts its cold bytes")

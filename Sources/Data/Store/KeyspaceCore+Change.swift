@@ -49,10 +49,10 @@ extension KeyspaceCore {
     /// Replaces a stub with its loaded value. The caller accounts for the heap bytes.
     @inline(never)
     private func thaw(_ open: OpenItem, at site: Keyspace.Site) {
+        dismiss(open.item, at: site)
         guard let value = unsafe open.item.cold.pointee.takeLoaded() else {
             invariantFailed("a cold value is changed without being loaded")
         }
-        dismiss(open.item, at: site)
         open.takeValue(of: value)
         value.destroy()
     }
@@ -107,7 +107,8 @@ extension KeyspaceCore {
     @inline(__always)
     private func enrol(_ open: OpenItem, at site: Keyspace.Site) {
         if open.item.form == .cold {
-            state.databases[site.database].charge(cold: open.item.coldBytes, slot: site.slot)
+            state.databases[site.database].charge(
+                cold: open.item.coldBytes, cached: open.item.cachedBytes, slot: site.slot)
         }
         guard open.item.form == .timedHash else { return }
         let times = open.renamedTimes()
@@ -119,7 +120,8 @@ extension KeyspaceCore {
     @inline(__always)
     private func dismiss(_ item: Item, at site: Keyspace.Site) {
         if item.form == .cold {
-            state.databases[site.database].charge(cold: -item.coldBytes, slot: site.slot)
+            state.databases[site.database].charge(
+                cold: -item.coldBytes, cached: -item.cachedBytes, slot: site.slot)
         }
         guard item.form == .timedHash else { return }
         state.databases[site.database].fieldExpiries.remove(

@@ -161,6 +161,17 @@ import Tiering
         #expect(tier.cachedBytes == 0 && tier.statistics.spills == 5)
     }
 
+    @Test func `reads do not change the size by which groups are divided`() throws {
+        let replica = coldReplica(keys: 5)
+        func size() -> Int {
+            SlotRange.all.blocks.reduce(0) { $0 + replica.context.keyspace.bytes(inBlock: $1) }
+        }
+        let before = size()
+        replica.run(["MGET", "0", "1", "2"])
+        #expect(try #require(replica.tier).cachedBytes > 30_000)
+        #expect(size() == before)
+    }
+
     @Test func `without spare memory, commands leave their values cold`() throws {
         let replica = coldReplica(keys: 100)
         let before = replica.context.keyspace.memoryBytes

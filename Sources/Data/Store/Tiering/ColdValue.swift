@@ -85,6 +85,9 @@ extension Item {
     /// The bytes of the value in the cold tier; 0 unless it is cold.
     var coldBytes: Int { form == .cold ? unsafe cold.pointee.stored.length : 0 }
 
+    /// The heap bytes of a cold value's decoded copy; 0 if there is none.
+    var cachedBytes: Int { form == .cold ? unsafe cold.pointee.loaded?.heapBytes ?? 0 : 0 }
+
     /// Whether the value is in memory.
     var isResident: Bool { unsafe form != .cold || cold.pointee.loaded != nil }
 

@@ -125,6 +125,7 @@ extension KeyspaceCore {
         value.isRaw = item.isRaw
         unsafe item.cold.pointee.cache(value)
         state.databases[site.database].charge(value.item.heapBytes, slot: site.slot)
+        state.databases[site.database].charge(cold: 0, cached: item.cachedBytes, slot: site.slot)
         tier.pressure.warmingAllowance -= value.item.heapBytes
         if !tier.keepsLoadedValues {
             state.tiering.transient.append((item.key.copied, site))
@@ -144,6 +145,7 @@ extension KeyspaceCore {
         }
         let bytes = value.item.heapBytes
         state.databases[site.database].charge(-bytes, slot: site.slot)
+        state.databases[site.database].charge(cold: 0, cached: -bytes, slot: site.slot)
         value.destroy()
         return bytes
     }
