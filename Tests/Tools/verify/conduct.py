@@ -72,6 +72,20 @@ def only_its_prefix_also_when_interrupted(site):
 
 
 @trial
+def half_a_transfer_is_no_anomaly(site):
+    """Redis does not roll back a script that meets a missing permission."""
+    redis = site.redis("redis7")
+    client = site.client(redis.port)
+    running = Verification(site, "-p", redis.port, "-d", 600)
+    payers = wait(lambda: client("KEYS *payer*"), "it transfers")
+    # What such a script leaves. By itself, the run might end before anybody has read it.
+    client.many([["DECR", key] for key in payers + client("KEYS *payer*")])
+    time.sleep(1)
+    same(client("ACL SETUSER default -incr"), "OK")
+    same(running.result(2)["anomalies"], [])
+
+
+@trial
 def mistakes(site):
     skein, redis = site.skein(1), site.redis("redis7")
     client = site.client(skein.base)
@@ -79,6 +93,11 @@ def mistakes(site):
     result = verify(site, "-p", skein.base, "--user", "plain", "-d", 600, code=2)
     assert result["verdict"] == "inconclusive" and "NOPERM" in result["obstacles"][0] and not result["anomalies"], result
     same(client("DBSIZE"), 0)
+    same(client("ACL SETUSER plain +@all -@admin"), "OK")
+    running = Verification(site, "-p", skein.base, "--user", "plain", "--faults", "-d", 600)
+    running.wait_for("a fault has failed")
+    running.process.send_signal(signal.SIGINT)
+    assert "cause a fault" in running.result(2)["obstacles"][0]
     replica = site.redis("redis7", "--replicaof", "127.0.0.1", str(redis.port))
     for arguments, text in [
         (["-p", nodes.free_port()], "cannot connect"), (["-p", replica.port], "takes no writes: READONLY"),

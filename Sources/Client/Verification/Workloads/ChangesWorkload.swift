@@ -13,9 +13,10 @@ public struct ChangesFollower {
 
     public init(prefix: String) { self.prefix = prefix }
 
-    public func command(count: Int) -> ClientCommand {
+    public func command(count: Int, blockingMilliseconds: Int? = nil) -> ClientCommand {
         ClientCommand(
-            ["SKEIN.CHANGES", prefix] + (cursor.map { ["AFTER", $0, "COUNT", "\(count)"] } ?? []))
+            ["SKEIN.CHANGES", prefix] + (cursor.map { ["AFTER", $0, "COUNT", "\(count)"] } ?? [])
+                + (blockingMilliseconds.map { ["BLOCK", "\($0)"] } ?? []))
     }
 
     /// Takes a reply to `command`, or only its first `limit` changes, as a client that fails in between would. Returns how
@@ -49,12 +50,21 @@ public struct ChangesFollower {
 public final class ChangesWorkload: PrefixedWorkload {
     public let name = "changes"
     private static let keyCount: UInt64 = 8
+    /// The final reads give up after this many empty replies in a row, each of which waits for a second.
+    private static let emptyRepliesMax = 5
+    private static let finalReadsMax = 10_000
 
     private let prefix: String
     private var follower: ChangesFollower
     private var epoch = 0
     /// By token, the cursor from which a call reads, and how much of the reply is taken.
     private var reads: [Int: (cursor: String?, limit: Int)] = [:]
+    /// By token, the key of an INCR that was sent while the watch ran, and the watch's gaps until then.
+    private var increments: [Int: (key: String, gaps: Int)] = [:]
+    /// By key, the highest acknowledged value that the watch must deliver, unless it reports another gap.
+    private var acknowledged: [String: (value: Int64, gaps: Int)] = [:]
+    /// Nil until the final reads begin.
+    private var emptyReplies: Int?
     private var nextToken = 0
     private var verdict = WorkloadVerdict()
 
@@ -74,9 +84,9 @@ public final class ChangesWorkload: PrefixedWorkload {
     public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
         nextToken += 1
         guard random.happens(0.3) else {
-            return Call(
-                ClientCommand("INCR", follower.prefix + "\(random.below(Self.keyCount))"),
-                token: nextToken)
+            let key = follower.prefix + "\(random.below(Self.keyCount))"
+            if follower.cursor != nil { increments[nextToken] = (key, follower.gaps) }
+            return Call(ClientCommand("INCR", key), token: nextToken)
         }
         reads[nextToken] = (follower.cursor, random.pick([1, .max, .max]))
         let words = follower.command(count: random.pick([2, 20]))
@@ -84,7 +94,9 @@ public final class ChangesWorkload: PrefixedWorkload {
     }
 
     public func finish(_ token: Int, _ outcome: Outcome, now: Moment) {
-        let read = reads.removeValue(forKey: token)
+        let (read, increment) = (
+            reads.removeValue(forKey: token), increments.removeValue(forKey: token)
+        )
         switch outcome {
         case .rejected: verdict.rejected += 1
         case .unknown: verdict.unknown += 1
@@ -92,22 +104,46 @@ public final class ChangesWorkload: PrefixedWorkload {
             verdict.replied += 1
             // Another client may have moved the cursor meanwhile.
             if let read, read.cursor == follower.cursor {
-                deliveredCount += follower.take(reply, limit: read.limit)
+                let count = follower.take(reply, limit: read.limit)
+                deliveredCount += count
+                emptyReplies = emptyReplies.map { count == 0 ? $0 + 1 : 0 }
+            }
+            if let increment, increment.gaps == follower.gaps, let value = reply.number,
+                value > acknowledged[increment.key]?.value ?? 0
+            {
+                acknowledged[increment.key] = (value, increment.gaps)
             }
         }
     }
 
     public func beginAnew() {
         epoch += 1
-        (verdict, reads) = (check(), [:])
+        (verdict, reads, increments, acknowledged, emptyReplies) = (check(), [:], [:], [:], nil)
         follower = ChangesFollower(prefix: "\(prefix)changes:\(epoch):")
     }
 
-    public func finalRead(_ number: Int, session: Int, now: Moment) -> Call? { nil }
+    /// Follows the watch until it has delivered all acknowledged changes.
+    public func finalRead(_ number: Int, session: Int, now: Moment) -> Call? {
+        emptyReplies = emptyReplies ?? 0
+        guard !undelivered.isEmpty, !hasRunDry, number < Self.finalReadsMax else { return nil }
+        nextToken += 1
+        reads[nextToken] = (follower.cursor, .max)
+        return Call(follower.command(count: 1000, blockingMilliseconds: 1000), token: nextToken)
+    }
+
+    private var hasRunDry: Bool { emptyReplies ?? 0 >= Self.emptyRepliesMax }
+
+    /// A description of each acknowledged change that the watch still owes.
+    private var undelivered: [String] {
+        acknowledged.filter { $1.gaps == follower.gaps && $1.value > follower.values[$0] ?? 0 }
+            .map { "\($0) became \($1.value), but the watch never says so" }.sorted()
+    }
 
     public func check() -> WorkloadVerdict {
         var verdict = verdict
-        verdict.violations += follower.problems.map { Violation(name, $0) }
+        verdict.violations += (follower.problems + (hasRunDry ? undelivered : [])).map {
+            Violation(name, $0)
+        }
         return verdict
     }
 }

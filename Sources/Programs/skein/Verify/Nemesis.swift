@@ -40,8 +40,12 @@ struct Nemesis {
         (self.member, self.cluster, self.run) = (member, cluster, run)
     }
 
-    var warnings: [String] {
-        leftovers + (successes == 0 ? ["no fault was caused, in \(attempts) attempts"] : [])
+    var warnings: [String] { leftovers + (attempts == 0 ? ["no fault was caused"] : []) }
+
+    /// A run without the faults that were asked for proves too little.
+    var obstacles: [String] {
+        attempts > 0 && successes == 0
+            ? ["all \(attempts) attempts to cause a fault have failed"] : []
     }
 
     /// Causes the next fault. If that fails, the timeline says why.

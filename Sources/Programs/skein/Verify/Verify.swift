@@ -115,6 +115,7 @@ struct Verify: ParsableCommand {
         var result = run.finish()
         result.crashes = cluster?.crashes ?? []
         result.warnings += target.warnings + (nemesis?.warnings ?? [])
+        result.obstacles += nemesis?.obstacles ?? []
         if let cluster, result.verdict != .noAnomaly {
             cluster.keepsFiles = true
             result.warnings.append("the nodes' logs and data are kept in \(cluster.directory)")

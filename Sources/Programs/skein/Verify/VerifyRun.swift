@@ -196,7 +196,10 @@ final class VerifyRun: @unchecked Sendable {
             report.obstacles.append("no command has succeeded")
         }
         for workload in workloads {
-            report.add(workload.check(), of: workload.name)
+            var verdict = workload.check()
+            // A script that lacks a permission stops halfway, and its half of a transfer is no fault of the server.
+            if obstacle != nil, workload is TransferWorkload { verdict.violations = [] }
+            report.add(verdict, of: workload.name)
             if let watch = workload as? ChangesWorkload, watch.deliveredCount == 0, obstacle == nil
             {
                 report.warnings.append("the watch has delivered no change")
