@@ -73,8 +73,8 @@ public struct Hello: Equatable, Sendable {
     /// So nodes can be upgraded one after the other, and downgraded only until the last one is
     /// upgraded. This frame is the same in all versions, except that newer ones may append fields.
     public static let versions: ClosedRange<UInt32> = 6...6
-    /// Until the first release, the formats of frames and entries change without a new version. This number does, and
-    /// builds in which it differs refuse each other.
+    /// Frozen with version 0.1: a change of a format needs a new cluster version. Builds from before have a lower number,
+    /// and are refused.
     public static let formatRevision: UInt64 = 11
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
