@@ -194,7 +194,7 @@ function plan({steps}) {
   const text = step => step.what === "notice" ? `Keys such as ${step.keys}: ${step.remedy}` : step.what === "split" ? "Split" : step.what === "merge" ? "Merge"
     : `${step.what === "leader" ? "Leader" : "Replica"} ${[step.from.length && `from ${step.from.join(", ")}`, step.to.length && `to ${step.to.join(", ")}`].filter(Boolean).join(" ")}`;
   return steps.length ? h("ul.rows.fixed", {tabindex: 0, "aria-label": "Moves"}, steps.slice(0, 50).map(step =>
-    h("li.split", h("span", h("strong", `Group ${step.group} `), text(step)), badge(step.reason.replace("under-way", "in progress").replaceAll("-", " "), step.reason === "under-way" ? "info" : ""))))
+    h("li.split", h("span", h("strong", `Group ${step.group} `), text(step)), badge(step.reason.replaceAll("-", " "), step.reason === "in-progress" ? "info" : ""))))
     : h("div.fixed", empty("No moves", "The cluster balances itself. Its next steps appear here."));
 }
 

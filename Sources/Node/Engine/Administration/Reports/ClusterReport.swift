@@ -164,19 +164,19 @@ enum ClusterReport {
         }
         for group in map.groups {
             if map.isMerging(group.id) {
-                add("merge", group.id, from: [], to: [], "under-way")
+                add("merge", group.id, from: [], to: [], "in-progress")
             } else if let parent = group.parent {
-                add("split", parent, from: [], to: [], "under-way")
+                add("split", parent, from: [], to: [], "in-progress")
             }
             let placement = group.placement
             if !placement.arrivingReaders.isEmpty {
-                add("replica", group.id, from: [], to: placement.arrivingReaders, "under-way")
+                add("replica", group.id, from: [], to: placement.arrivingReaders, "in-progress")
             }
             guard placement.isMoving else { continue }
             add(
                 "replica", group.id,
                 from: placement.voters.filter { !placement.target.contains($0) },
-                to: placement.target.filter { !placement.voters.contains($0) }, "under-way")
+                to: placement.target.filter { !placement.voters.contains($0) }, "in-progress")
         }
         let ranges = RangePlan(map, conditions)
         for group in map.groups {
