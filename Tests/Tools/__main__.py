@@ -28,6 +28,7 @@ SUBCOMMANDS = {
     "bench --overload": ("bench.overload:main", "open-loop load beyond the nodes' capacity"),
     "bench --queues": ("bench.queues:main", "Sidekiq while the cluster grows; WATCH beside heavy writes"),
     "bench --redis-table": ("bench.tables:redis_table", "one node against the faster of Redis and Valkey"),
+    "bench --report": ("bench.report.main:main", "every result in the README and in docs/benchmarks.md"),
     "bench --resizing": ("bench.resizing:main", "three nodes to nine and back, sixteen groups to one; then against a fresh cluster"),
     "bench --scale": ("bench.scale:main", "the cost of many groups, and of a lost node"),
     "bench --security": ("bench.security:main", "the cost of TLS and of encryption at rest"),

@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 from . import ROOT, docstrings, package
+from .bench.report import pages
 from .docstrings import COMMENT_OR_STRING
 
 IMPORT = re.compile(r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:public|package|internal|fileprivate|private)\s+)?import\s+"
@@ -194,6 +195,8 @@ def main():
             except SyntaxError as error:
                 problem("%s: %s" % (path, error))
     check_docstrings(listing.stdout.splitlines())
+    for path in pages.outdated():
+        problem("%s: differs from %s; run scripts/bench --report --render" % (path, pages.RESULTS))
     for text in problems:
         print("check: " + text)
     sys.exit(1 if problems else 0)

@@ -1,4 +1,4 @@
-# What `scripts/test etcd` and `scripts/bench --etcd` need. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
+# What `scripts/test etcd`, `scripts/bench --etcd` and `--report` need. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
 need_programs skein skein-gateway
 need_redis_cli
 need openssl openssl faketime faketime pgrep procps curl curl unshare util-linux

@@ -159,14 +159,14 @@ def newer_server(name, version=None):
 class Redis:
     """A redis-server; without persistence, unless `options` (command-line style) enable it."""
 
-    def __init__(self, *options, parent=None, binary="redis-server", port=None):
+    def __init__(self, *options, parent=None, binary="redis-server", port=None, start_new_session=False):
         self.port = port or free_port()
         self.dir = new_directory("skein-redis-", parent)
         self.process = subprocess.Popen(
             [binary, "--port", str(self.port), "--save", "", "--appendonly", "no", "--dir", self.dir,
              "--enable-debug-command", "yes", "--loglevel", "warning",
              # It looks so often whose blocking command has timed out.
-             "--hz", "500", *options], stdout=subprocess.DEVNULL)
+             "--hz", "500", *options], stdout=subprocess.DEVNULL, start_new_session=start_new_session)
         wait_until_answering(self.port)
 
     def nodes(self):

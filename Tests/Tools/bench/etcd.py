@@ -17,6 +17,7 @@ import time
 from .. import nodes
 from ..etcd.support import BENCHMARK, EVERYTHING, Refused, Site, leader, repeating, run, same, wait
 from .options import new_parser
+from .timed import medians_of, take_turns
 
 CONTENDERS = "Skein", "etcd"
 # The tool's arguments for so many requests, or for so many puts that each client watches; then the number of clients.
@@ -62,9 +63,10 @@ def measure(members, load, clients):
     return rate, math.nan if load.startswith("watch ") else 1000 * p99, 1e6 * busy / (rate * seconds)
 
 
-def throughput(options):
-    print("%-14s%30s%30s\n%-6s%8s%s%8s" % ("", *CONTENDERS, "", "clients", "%12s%9s%9s" % ("per second", "p99 ms", "CPU us") * 2, "ratio"))
+def loads(options):
+    """Yields each load's name, its clients, and by contender the result of `measure` in each round."""
     with cluster("Skein", options) as ours, cluster("etcd", options) as theirs:
+        clusters = dict(zip(CONTENDERS, (ours, theirs)))
         for members in ours, theirs:
             members[0].grpc().put("key", "x" * 256)
         for name, clients in [(name, clients) for name in options.loads.split(",") for clients in (1, 100)]:
@@ -72,10 +74,15 @@ def throughput(options):
             fan_out = clients if name in ("watch", "events") else 1
             slower = min(measure(members, LOADS[name].format(max(200, 30 * clients // fan_out), clients), clients)[0] for members in (ours, theirs))
             load = LOADS[name].format(max(200, int(slower * options.seconds / fan_out)), clients)
-            rounds = [[*measure(ours, load, clients), *measure(theirs, load, clients)] for _ in range(options.rounds)]
-            row = [statistics.median(column) for column in zip(*rounds)]
-            line = ("%-6s%8d" + "%12.0f%9.2f%9.1f" * 2 + "%8.2f") % (name, clients, *row, row[0] / row[3])
-            print(line.replace("nan", "  -"), flush=True)
+            yield name, clients, take_turns(options.rounds, CONTENDERS, lambda each: measure(clusters[each], load, clients))
+
+
+def throughput(options):
+    print("%-14s%30s%30s\n%-6s%8s%s%8s" % ("", *CONTENDERS, "", "clients", "%12s%9s%9s" % ("per second", "p99 ms", "CPU us") * 2, "ratio"))
+    for name, clients, runs in loads(options):
+        ours, theirs = medians_of(runs).values()
+        line = ("%-6s%8d" + "%12.0f%9.2f%9.1f" * 2 + "%8.2f") % (name, clients, *ours, *theirs, ours[0] / theirs[0])
+        print(line.replace("nan", "  -"), flush=True)
 
 
 def pause(members):
@@ -98,10 +105,15 @@ def pause(members):
     return max(later - earlier for earlier, later in zip(times[first:], times[first + 1:]))
 
 
+def pauses_of(name, options):
+    """Milliseconds, for each of several killed leaders."""
+    with cluster(name, options) as members:
+        return [1000 * pause(members) for _ in range(2 * options.rounds + 1)]
+
+
 def failover(options):
     for name, timeout in zip(CONTENDERS, (300, 1000)):
-        with cluster(name, options) as members:
-            pauses = [1000 * pause(members) for _ in range(2 * options.rounds + 1)]
+        pauses = pauses_of(name, options)
         print("%-6s failover: median %.0f ms, longest %.0f ms of %d (its default election timeout is %d ms)" % (
             name, statistics.median(pauses), max(pauses), len(pauses), timeout), flush=True)
 
@@ -111,15 +123,20 @@ def megabytes(members, field):
     return sum(int(re.search(field + r":\s+(\d+)", run("cat", "/proc/%d/status" % pid))[1]) for node in members for pid in node.pids()) / 1024 / len(members)
 
 
-def memory(options):
+def memory_of(name, options):
+    """Megabytes per member: resident, the mapped files among them, and resident at the peak."""
     count = options.megabytes * 256
+    with cluster(name, options) as members:
+        measure(members, "put --total %d --key-space-size %d --sequential-keys --key-size 64 --val-size 4096" % (count, count), 100)
+        same(members[0].grpc().call("Range", count_only=True, **EVERYTHING).count, count)
+        time.sleep(3 * options.seconds)
+        return [megabytes(members, field) for field in ("VmRSS", "RssFile", "VmHWM")]
+
+
+def memory(options):
     for name in CONTENDERS:
-        with cluster(name, options) as members:
-            measure(members, "put --total %d --key-space-size %d --sequential-keys --key-size 64 --val-size 4096" % (count, count), 100)
-            same(members[0].grpc().call("Range", count_only=True, **EVERYTHING).count, count)
-            time.sleep(3 * options.seconds)
-            print("%-6s with %d MB, per member: %.0f MB resident, of which %.0f MB are mapped files; at the peak %.0f MB" % (
-                name, options.megabytes, *(megabytes(members, field) for field in ("VmRSS", "RssFile", "VmHWM"))), flush=True)
+        print("%-6s with %d MB, per member: %.0f MB resident, of which %.0f MB are mapped files; at the peak %.0f MB" % (
+            name, options.megabytes, *memory_of(name, options)), flush=True)
 
 
 TESTS = {"throughput": throughput, "failover": failover, "memory": memory}

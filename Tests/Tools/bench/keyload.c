@@ -1,9 +1,11 @@
-// A closed-loop load of GETs and SETs for `scripts/bench --tiering`. redis-benchmark has neither skewed nor sequential keys,
-// and Python would be the bottleneck.
+// A closed-loop load of GETs and SETs. redis-benchmark has neither skewed nor sequential keys, and cannot follow a write with
+// WAIT. Python would be the bottleneck.
 //
-//   keyload PORT CLIENTS SECONDS zipf|uniform|scan FIRST COUNT READ_PERCENT VALUE_BYTES
+//   keyload PORT CLIENTS SECONDS zipf|uniform|scan FIRST COUNT READ_PERCENT VALUE_BYTES PIPELINE set|script|wait
 //
-// Keys are big:NUMBER. A scan ends after its last key. Prints the requests, the seconds, and p50 and p99 in microseconds.
+// Keys are big:NUMBER, and must exist. A scan ends after its last key. A client sends PIPELINE reads or writes at once. A write is a
+// SET, or a script that also returns the old value. With `wait`, each pipeline of SETs then waits for one replica.
+// Prints the requests, the seconds, and p50 and p99 of a pipeline in microseconds.
 #include <arpa/inet.h>
 #include <math.h>
 #include <netinet/tcp.h>
@@ -14,17 +16,29 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MICROSECONDS_MAX = 1000000, VALUE_BYTES_MAX = 60000, NOISE_BYTES = 1 << 24 };
+enum { MICROSECONDS_MAX = 10000000, PIPELINE_BYTES_MAX = 60000, OVERHEAD_BYTES = 200, NOISE_BYTES = 1 << 24 };
+
+// An expected reply: how it begins, and its whole length.
+struct reply {
+    char start[16];
+    long bytes;
+};
 
 struct client {
     int socket;
     double sent_at;
-    // Bytes of the reply that are still to come; 0 before its first line.
-    long missing;
+    const struct reply *expected;
+    int is_waiting_for_replica;
+    // The complete replies to the pipeline in flight, and the received bytes of the next one.
+    long replies, offset;
 };
 
+static const char script[] = "local old = redis.call('get', KEYS[1]) redis.call('set', KEYS[1], ARGV[1]) return old";
+static struct reply ok = {"+OK\r\n", 5}, replicated = {":", 4}, value;
 static const char *order;
-static long first, count, read_percent, value_bytes, scanned;
+static char write_start[OVERHEAD_BYTES] = "*3\r\n$3\r\nSET\r\n";
+static int has_script, has_wait;
+static long first, count, read_percent, value_bytes, pipeline, scanned;
 static double *cumulative;
 static char *noise;
 static long histogram[MICROSECONDS_MAX + 1];
@@ -54,32 +68,39 @@ static long next_key(void) {
 }
 
 static void send_request(struct client *client) {
-    static char request[VALUE_BYTES_MAX + 100];
-    long key = first + next_key(), length;
-    if (lrand48() % 100 < read_percent) {
-        length = sprintf(request, "*2\r\n$3\r\nGET\r\n$16\r\nbig:%012ld\r\n", key);
-    } else {
-        length = sprintf(request, "*3\r\n$3\r\nSET\r\n$16\r\nbig:%012ld\r\n$%ld\r\n", key, value_bytes);
+    static char request[PIPELINE_BYTES_MAX + OVERHEAD_BYTES];
+    int is_read = lrand48() % 100 < read_percent;
+    long length = 0;
+    for (long number = 0; number < pipeline; number++) {
+        length += sprintf(request + length, "%s$16\r\nbig:%012ld\r\n", is_read ? "*2\r\n$3\r\nGET\r\n" : write_start, first + next_key());
+        if (is_read) continue;
+        length += sprintf(request + length, "%s", value.start);
         memcpy(request + length, noise + lrand48() % (NOISE_BYTES - value_bytes), value_bytes);
         length += value_bytes + sprintf(request + length + value_bytes, "\r\n");
     }
-    client->sent_at = now();
+    client->is_waiting_for_replica = has_wait && !is_read;
+    if (client->is_waiting_for_replica) length += sprintf(request + length, "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n");
+    client->expected = is_read || has_script ? &value : &ok, client->replies = 0, client->sent_at = now();
     if (write(client->socket, request, length) != length) fail("a request was not sent");
 }
 
-// Returns whether the reply is complete.
+static long smaller(long one, long other) { return one < other ? one : other; }
+
+// Returns whether all replies are complete.
 static int receive(struct client *client) {
-    static char reply[VALUE_BYTES_MAX + 100];
-    long length = read(client->socket, reply, sizeof reply - 1);
+    static char received[PIPELINE_BYTES_MAX + 1];
+    long length = read(client->socket, received, sizeof received - 1);
     if (length <= 0) fail("the connection was closed");
-    reply[length] = 0;
-    if (client->missing == 0) {
-        char *end = strchr(reply, '\n');
-        if (!end || (reply[0] != '+' && (reply[0] != '$' || atol(reply + 1) != value_bytes))) fail(reply);
-        client->missing = end + 1 - reply + (reply[0] == '$' ? value_bytes + 2 : 0);
+    received[length] = 0;
+    for (long at = 0, taken; at < length; at += taken) {
+        const struct reply *reply = client->replies < pipeline ? client->expected : &replicated;
+        taken = smaller(length - at, reply->bytes - client->offset);
+        long known = smaller(taken, (long)strlen(reply->start) - client->offset);
+        if (known > 0 && memcmp(received + at, reply->start + client->offset, known)) fail(received + at);
+        client->offset += taken;
+        if (client->offset == reply->bytes) client->offset = 0, client->replies++;
     }
-    client->missing -= length;
-    return client->missing == 0;
+    return client->replies == pipeline + client->is_waiting_for_replica;
 }
 
 static long percentile(long total, double share) {
@@ -89,10 +110,13 @@ static long percentile(long total, double share) {
 }
 
 int main(int argc, char **argv) {
-    if (argc != 9) fail("wrong arguments");
+    if (argc != 11) fail("wrong arguments");
     long clients = atol(argv[2]), done = 0;
     order = argv[4], first = atol(argv[5]), count = atol(argv[6]), read_percent = atol(argv[7]), value_bytes = atol(argv[8]);
-    if (value_bytes > VALUE_BYTES_MAX || count < clients) fail("wrong sizes");
+    pipeline = atol(argv[9]), has_script = !strcmp(argv[10], "script"), has_wait = !strcmp(argv[10], "wait");
+    if (pipeline < 1 || pipeline * (value_bytes + OVERHEAD_BYTES) > PIPELINE_BYTES_MAX || count < clients) fail("wrong sizes");
+    value.bytes = sprintf(value.start, "$%ld\r\n", value_bytes) + value_bytes + 2;
+    if (has_script) sprintf(write_start, "*5\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n", strlen(script), script);
     srand48(getpid());
     noise = malloc(NOISE_BYTES);
     for (long at = 0; read_percent < 100 && at < NOISE_BYTES; at++) noise[at] = (char)(lrand48() >> 8);
@@ -123,5 +147,5 @@ int main(int argc, char **argv) {
             if (time < end && scanned < count) send_request(client); else clients--;
         }
     }
-    printf("%ld %f %ld %ld\n", done, now() - begun, percentile(done, 0.5), percentile(done, 0.99));
+    printf("%ld %f %ld %ld\n", done * pipeline, now() - begun, percentile(done, 0.5), percentile(done, 0.99));
 }

@@ -1,7 +1,8 @@
 """Shared by the benchmarks: starting servers, waiting for them, and clients that fill them."""
 
+import contextlib
 import csv
-import os
+import socket
 import subprocess
 import sys
 import threading
@@ -45,15 +46,17 @@ def load(port, commands, window=20):
     """Sends encoded commands in pipelines, as fast as they are answered. Every reply must be one line."""
     client = connect(port)
     answered = threading.Semaphore(window)
-    sent, lines, done = [0], [0], threading.Event()
+    sent, lines, done, refusals = [0], [0], threading.Event(), []
 
     def drain():
         batches = 0
         while not (done.is_set() and lines[0] == sent[0]):
             data = client.recv(1 << 20)
             if not data or b"-" in data:
-                print("bench: the server refused: %r" % data[:200], file=sys.stderr)
-                os._exit(1)
+                refusals.append(data[:200])
+                # This ends the sender, wherever it waits.
+                client.shutdown(socket.SHUT_RDWR)
+                return answered.release(window)
             lines[0] += data.count(b"\n")
             while batches < lines[0] // BATCH:
                 batches += 1
@@ -62,19 +65,21 @@ def load(port, commands, window=20):
     reader = threading.Thread(target=drain)
     reader.start()
     batch = []
-    for command in commands:
-        batch.append(command)
-        if len(batch) == BATCH:
-            sent[0] += BATCH
-            answered.acquire()
-            client.sendall(b"".join(batch))
-            batch = []
-    sent[0] += len(batch) + 1
-    done.set()
-    # One more command, whose reply tells the reader that this is the end.
-    client.sendall(b"".join(batch) + encode([b"SET", b"key:000000000000", b"x" * 64]))
-    reader.join()
-    client.close()
+    with client, contextlib.suppress(BrokenPipeError):
+        for command in commands:
+            batch.append(command)
+            if len(batch) == BATCH:
+                sent[0] += BATCH
+                answered.acquire()
+                client.sendall(b"".join(batch))
+                batch = []
+        sent[0] += len(batch) + 1
+        done.set()
+        # One more command, whose reply tells the reader that this is the end.
+        client.sendall(b"".join(batch) + encode([b"SET", b"key:000000000000", b"x" * 64]))
+        reader.join()
+    if refusals or lines != sent:
+        sys.exit("bench: the server refused: %r" % refusals)
 
 
 def numbered(first, last, *words):

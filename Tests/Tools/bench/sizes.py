@@ -13,11 +13,10 @@ import time
 from ..nodes import free_port, spawn_node
 from ..resp import info, table
 from . import quota
-from .chart import bar_chart
 from .loading import wait
 from .queues import fill, settle
 from .tables import ROWS, cluster, table_parser
-from .timed import alternating, running
+from .timed import medians_of, running, take_turns
 
 TESTS = "set", "set-p16", "get", "get-p16", "mget"
 # By the number of nodes, the ratio that a command with one key must reach. Sizes in between have that of the next smaller one.
@@ -59,13 +58,19 @@ def machine_ticks():
     return ticks[3] + ticks[4], sum(ticks)
 
 
+def busy_share(since):
+    """The share of all processors that has been in use since these `machine_ticks`."""
+    idle, total = (now - then for now, then in zip(machine_ticks(), since))
+    return 1 - idle / total
+
+
 def layout(contender):
     return [(group["number"], group["nodes"]) for group in table(contender.port, "SKEIN.GROUPS")]
 
 
 class Table:
     def __init__(self, cleanup, options):
-        self.cleanup, self.options, self.missed, self.rates = cleanup, options, [], {}
+        self.cleanup, self.options, self.missed = cleanup, options, []
         self.grown, self.three = self.start("grown"), self.start("three nodes")
         self.baseline = options.baseline and self.start("baseline", options.baseline)
 
@@ -74,13 +79,13 @@ class Table:
         fill(contender.server, self.options.megabytes)
         return contender
 
-    def grow(self, size):
+    def grow(self, size, clients=12):
         grown, begun = self.grown, time.monotonic()
-        with running(ROWS["set"][1], list(grown.ports), 12):
+        with running(ROWS["set"][1], list(grown.ports), clients):
             for number in range(len(grown.ports) + 1, size + 1):
                 grown.ports.append(free_port())
                 grown.pids.append(spawn_node(self.cleanup, grown.server.dir, "n%d" % number, grown.ports[-1],
-                                             "--join", "127.0.0.1:%d" % grown.port, *grown.server.directives).pid)
+                                             "--join", "127.0.0.1:%d" % grown.port, *grown.server.directives, start_new_session=True).pid)
             wait(lambda: settle(grown.port, size, self.options.settle) and not table(grown.port, "SKEIN.BALANCE"),
                  "the cluster has steps left that it does not take: see skein balance", 600)
         used = [int(info(port, "memory")["used_memory_dataset"]) / 1e6 for port in grown.ports]
@@ -102,21 +107,26 @@ class Table:
         self.missed += [what] * (not holds)
         return "" if holds else "MISSED"
 
-    def medians(self, contenders, workload, clients):
-        """By contender: requests per second, processor time per request, and the busy share of the machine."""
-        runs = {contender: [] for contender in contenders}
-        for contender in alternating(self.options.rounds, contenders):
+    def runs(self, contenders, workload, clients):
+        """By contender and round: requests per second, processor time per request, and the busy share of the machine."""
+        def measure(contender):
             before = machine_ticks()
-            rate, cost = contender.measure_for(self.options.seconds, workload, clients)
-            idle, total = (now - then for now, then in zip(machine_ticks(), before))
-            runs[contender].append((rate, cost, 1 - idle / total))
-        return {contender: [statistics.median(column) for column in zip(*runs[contender])] for contender in contenders}
+            return *contender.measure_for(self.options.seconds, workload, clients), busy_share(before)
+        return take_turns(self.options.rounds, contenders, measure)
+
+    @contextlib.contextmanager
+    def capped(self):
+        with contextlib.ExitStack() as caps:
+            for contender in filter(None, [self.grown, self.three, self.baseline]):
+                for pid in contender.pids:
+                    quota.cap(caps, pid, self.options.cores)
+            yield
 
     def row(self, size, test, clients):
         label, workload = ROWS[test]
         # The last one is the reference.
         others = [self.three] * (size > 3) + [self.baseline] * bool(self.baseline and (size == 3 or "get" in test))
-        medians = self.medians([self.grown, *others], workload, clients)
+        medians = medians_of(self.runs([self.grown, *others], workload, clients))
         rate, cost, busy = medians[self.grown]
         ratios = {other: round(rate / medians[other][0], 2) for other in others}
         cells = [label, clients, round(rate), "%.1f" % cost, "%.0f %%" % (100 * busy)]
@@ -124,17 +134,12 @@ class Table:
             cells += [round(medians[other][0]), "%.1f" % medians[other][1], "%.2f" % ratios[other]] if other in others else [""] * 3
         print(COLUMNS % (*cells, "%.2f" % minimum(size, test)),
               self.judge(ratios[others[-1]] >= minimum(size, test), "%s with %d clients on %d nodes" % (test, clients, size)), flush=True)
-        if (size, clients) == (6, self.options.clients):
-            self.rates[label] = [rate, medians[self.three][0]]
 
     def measure(self, size):
         options, before = self.options, layout(self.grown)
         print(COLUMNS % ("requests/s", "clients", "%d nodes" % size, "CPU us", "busy", "3 nodes", "CPU us", "ratio",
                          "baseline", "CPU us", "ratio", "must"), flush=True)
-        with contextlib.ExitStack() as caps:
-            for contender in filter(None, [self.grown, self.three, self.baseline]):
-                for pid in contender.pids:
-                    quota.cap(caps, pid, options.cores)
+        with self.capped():
             for test in options.tests:
                 self.row(size, test, options.clients)
                 if size >= 6 and options.more_clients and test != "mget":
@@ -155,7 +160,4 @@ def main():
                 (results.add_clusters if options.separate else results.grow)(size)
             if size > 3 or options.baseline:
                 results.measure(size)
-    if options.chart and results.rates:
-        with open(options.chart, "w", encoding="utf-8") as file:
-            file.write(bar_chart("Requests per second: " + title, ["six nodes", "three nodes"], results.rates))
     return "MISSED: " + ", ".join(results.missed) if results.missed else 0

@@ -3,17 +3,15 @@ minimum."""
 
 import contextlib
 import os
-import statistics
 import subprocess
 import sys
 
 from ..nodes import NEWER_SERVERS, Redis, Skein, newer_server
 from ..resp import encoded
-from .chart import bar_chart
 from .options import as_arguments, new_parser
 from .queues import settle
 from .throughput import VALUE
-from .timed import KEY, TimedContender, Workload, alternating, fill_keys
+from .timed import KEY, TimedContender, Workload, fill_keys, medians_of, take_turns
 
 # Six calls, on five keys that all clients share and one new key, like BullMQ's script that adds a job.
 ADD_JOB = """
@@ -60,7 +58,6 @@ def table_parser(mode, description, minima, clients):
     parser.add_argument("--seconds", type=float, default=2, help="of each run (2)")
     parser.add_argument("--clients", type=int, default=clients, metavar="N",
                         help="on all nodes together, in rows without a number of their own (%d)" % clients)
-    parser.add_argument("--chart", metavar="FILE", help="also draw the results, as SVG")
     return parser
 
 
@@ -78,13 +75,10 @@ def compare(options, title, names, contenders_for):
     print("%s; %d cores; %d clients; median of %d rounds of %g s" %
           (title, os.cpu_count(), options.clients, options.rounds, options.seconds))
     print("%-15s %14s %8s %14s %8s %6s %5s" % ("requests/s", names[0], "CPU us", names[1], "CPU us", "ratio", "must"))
-    rates, missed = {}, []
+    missed = []
     for test, minimum in options.tests.items():
         (label, workload), contenders = ROWS[test], contenders_for(test)
-        runs = {contender: [] for contender in contenders}
-        for contender in alternating(options.rounds, contenders):
-            runs[contender].append(contender.measure_for(options.seconds, workload, options.clients))
-        medians = {contender: [statistics.median(column) for column in zip(*runs[contender])] for contender in contenders}
+        medians = medians_of(take_turns(options.rounds, contenders, lambda each: each.measure_for(options.seconds, workload, options.clients)))
         fastest = max(contenders[1:], key=medians.get)
         subject, reference = medians[contenders[0]], medians[fastest]
         if not reference[0]:
@@ -94,21 +88,22 @@ def compare(options, title, names, contenders_for):
         if len(contenders) > 2:
             notes.append("(%s)" % ", ".join("%s %.0f" % (each.name, medians[each][0]) for each in contenders[1:]))
         print("%-15s %14.0f %8.1f %14.0f %8.1f %6.2f %5.2f" % (label, *subject, *reference, ratio, minimum), *notes, flush=True)
-        rates[label] = [subject[0], reference[0]]
         missed += [test] * (ratio < minimum)
-    if options.chart:
-        with open(options.chart, "w", encoding="utf-8") as file:
-            file.write(bar_chart("Requests per second: " + title, names, rates))
     return "MISSED: " + ", ".join(missed) if missed else 0
+
+
+def sixteen_and_one(cleanup, options):
+    contenders = [cluster(cleanup, options, name, 3, "initial-groups %d" % groups, "auto-split no")
+                  for name, groups in (("16 groups", 16), ("one group", 1))]
+    settle(contenders[0].port, 3, 3)
+    return contenders
 
 
 def groups_table():
     """Sixteen groups against one: three nodes, clients on all of them, keys without hash tags."""
     options = table_parser("--groups-table", groups_table.__doc__, GROUPS_MINIMA, clients=50).parse_args()
     with contextlib.ExitStack() as cleanup:
-        contenders = [cluster(cleanup, options, name, 3, "initial-groups %d" % groups, "auto-split no")
-                      for name, groups in (("16 groups", 16), ("one group", 1))]
-        settle(contenders[0].port, 3, 3)
+        contenders = sixteen_and_one(cleanup, options)
         return compare(options, "three nodes", [contender.name for contender in contenders], lambda _: contenders)
 
 

@@ -8,7 +8,6 @@ import sys
 
 from ..nodes import Redis, Skein, processor_seconds
 from ..resp import call
-from .chart import bar_chart
 from .options import as_arguments, new_parser
 
 TESTS = ("set", "get", "incr", "lpush", "hset")
@@ -48,7 +47,6 @@ def arguments():
                         help="instead of Redis: a second cluster with this directive, on the same machine and disk")
     parser.add_argument("--against-server", metavar="PATH",
                         help="instead of Redis: a second cluster of this skein-server, for example an older one")
-    parser.add_argument("--chart", metavar="FILE", help="also draw the results, as SVG")
     parser.add_argument("--no-redis", action="store_true", help="only Skein")
     return parser.parse_args()
 
@@ -128,7 +126,6 @@ def main():
 
 
 def show(options, contenders, results):
-    rates = {}
     print("%d cores; median of %d rounds; -c %s -d 64 -r 100000; Skein through the %s's port" %
           (os.cpu_count(), options.rounds, options.clients, options.via))
     print("%-11s %-3s %-15s %10s %9s %9s %9s %7s" % ("test", "-P", "server", "requests/s", "p50 ms", "p99 ms", "CPU us", "ratio"))
@@ -139,8 +136,3 @@ def show(options, contenders, results):
             for contender, median in zip(contenders, medians):
                 ratio = "%7.2f" % (median[0] / medians[-1][0]) if contender is contenders[0] and len(contenders) > 1 else ""
                 print("%-11s %-3d %-15s %10.0f %9.3f %9.3f %9.1f %s" % (test.upper(), pipeline, contender.name, *median, ratio))
-            rates["%s -P %d" % (test.upper(), pipeline)] = [median[0] for median in medians]
-    if options.chart:
-        with open(options.chart, "w", encoding="utf-8") as file:
-            file.write(bar_chart("Requests per second, %s clients, all on %d cores" % (options.clients, os.cpu_count()),
-                                 [contender.name for contender in contenders], rates))

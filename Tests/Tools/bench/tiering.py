@@ -19,8 +19,9 @@ import time
 
 from .. import ROOT, nodes
 from ..resp import call, info
-from ..trials import TOOL, run, wait
+from ..trials import TOOL, run, same, wait
 from .loading import load, random_values, save
+from .timed import medians_of, take_turns
 
 KEYLOAD = os.path.join(ROOT, ".build", "keyload")
 
@@ -31,14 +32,39 @@ def fill(port, count, size):
     return time.monotonic() - begun
 
 
-def start_load(port, clients, seconds, order, first, count, reads, size):
-    return subprocess.Popen([KEYLOAD, *map(str, (port, clients, seconds, order, first, count, reads, size))], stdout=subprocess.PIPE)
+def fill_by_mset(port, count, size):
+    """The same keys as `fill`. Kvrocks would sync each SET of a pipeline by itself."""
+    chance = random.Random(1)
+    for first in range(0, count, 200):
+        pairs = [(b"big:%012d" % number, chance.randbytes(size)) for number in range(first, min(count, first + 200))]
+        same(call(port, "MSET", *(word for pair in pairs for word in pair)), b"+OK")
+
+
+def build_keyload():
+    os.makedirs(os.path.dirname(KEYLOAD), exist_ok=True)
+    run("clang", "-O2", "-o", KEYLOAD, os.path.join(os.path.dirname(__file__), "keyload.c"), "-lm")
+
+
+def start_load(port, clients, seconds, order, first, count, reads, size, pipeline=1, write="set"):
+    return subprocess.Popen([KEYLOAD, *map(str, (port, clients, seconds, order, first, count, reads, size, pipeline, write))],
+                            stdout=subprocess.PIPE)
 
 
 def result(process):
     """Returns (requests, requests per second, p50, p99); latencies are in microseconds."""
-    requests, seconds, p50, p99 = map(float, process.communicate()[0].split())
+    output = process.communicate()[0]
+    if process.returncode:
+        raise SystemExit("bench: %s failed" % " ".join(process.args))
+    requests, seconds, p50, p99 = map(float, output.split())
     return requests, requests / seconds, p50, p99
+
+
+def wait_until_idle(pids):
+    """Background work must not fall into the next server's round. Gives up after 20 s."""
+    used, before, end = sum(map(nodes.processor_seconds, pids)), -1, time.monotonic() + 20
+    while used > before + 0.035 and time.monotonic() < end:
+        time.sleep(0.25)
+        used, before = sum(map(nodes.processor_seconds, pids)), used
 
 
 def field(pid, file, name):
@@ -153,40 +179,45 @@ def kvrocks(cleanup, options, megabytes):
     cleanup.callback(subprocess.run, ["rm", "-r", directory])
     process = nodes.spawn(
         cleanup, binary, "--port", str(port), "--dir", directory, "--workers", str(os.cpu_count()),
-        "--rocksdb.write_options.sync", "yes", "--rocksdb.block_cache_size", str(megabytes), stdout=subprocess.DEVNULL)
+        "--rocksdb.write_options.sync", "yes", "--rocksdb.block_cache_size", str(megabytes), stdout=subprocess.DEVNULL, start_new_session=True)
     nodes.wait_until_answering(port)
     return port, process.pid, directory
 
 
-def against_kvrocks(cleanup, options):
-    count, megabytes = 250000, 200
+def zipf_loads(cleanup, options, cases, count=250000, megabytes=200, warm_up_seconds=10):
+    """For each of `cases`, which say whether the page cache is used and the percentage of reads, yields by server and round:
+    requests per second, p50, p99, processor microseconds and bytes from the disk per request, and resident megabytes."""
     # Its cache also gets what Skein's buffers take beyond maxmemory, so that both are about equally resident.
     servers = {"kvrocks": kvrocks(cleanup, options, megabytes + 100)}
     for engine in options.engines:
         cluster = tiered(cleanup, options, 1, engine, megabytes)
         servers[engine] = cluster.base, cluster.pid(1), cluster.dir + "/node1/cold"
-    for port, _, _ in servers.values():
-        fill(port, count, 4096)
-        result(start_load(port, 50, 10, "zipf", 0, count, 100, 4096))
+    for name, (port, pid, _) in servers.items():
+        (fill_by_mset if name == "kvrocks" else fill)(port, count, 4096)
+        result(start_load(port, 50, warm_up_seconds, "zipf", 0, count, 100, 4096))
+        wait_until_idle([pid])
+
+    def measure(name):
+        port, pid, directory = servers[name]
+        with page_cache(directory, is_cached):
+            before = nodes.processor_seconds(pid), field(pid, "io", "read_bytes")
+            requests, *speed = result(start_load(port, 50, options.seconds, "zipf", 0, count, reads, 4096))
+            costs = [(nodes.processor_seconds(pid) - before[0]) * 1e6 / requests,
+                     (field(pid, "io", "read_bytes") - before[1]) / requests, nodes.resident(pid) / 1e6]
+        wait_until_idle([pid])
+        return speed + costs
+    for is_cached, reads in cases:
+        yield take_turns(options.rounds, list(servers), measure)
+
+
+def against_kvrocks(cleanup, options):
     print("%-8s %-8s %5s %10s %7s %7s %7s %8s %11s %12s" % (
         "", "", "reads", "requests/s", "ratio", "p50 us", "p99 us", "CPU us", "disk bytes", "resident MB"))
-    for is_cached in True, False:
-        for reads in 95, 50:
-            rows = {name: [] for name in servers}
-            for _ in range(options.rounds):
-                for name, (port, pid, directory) in servers.items():
-                    with page_cache(directory, is_cached):
-                        before = nodes.processor_seconds(pid), field(pid, "io", "read_bytes")
-                        requests, *speed = result(start_load(port, 50, options.seconds, "zipf", 0, count, reads, 4096))
-                        rows[name].append([*speed, (nodes.processor_seconds(pid) - before[0]) * 1e6 / requests,
-                                           (field(pid, "io", "read_bytes") - before[1]) / requests, nodes.resident(pid) / 1e6])
-                    # Its background work must not fall into the next server's round.
-                    while (before := nodes.processor_seconds(pid)) and (time.sleep(0.5) or nodes.processor_seconds(pid) > before + 0.05):
-                        pass
-            medians = {name: list(map(statistics.median, zip(*rounds))) for name, rounds in rows.items()}
-            for name, (rate, *rest) in medians.items():
-                print("%-8s %-8s %4d%% %10.0f %7.2f %7.0f %7.0f %8.1f %11.0f %12.0f" % (
-                    name, "cached" if is_cached else "uncached", reads, rate, rate / medians["kvrocks"][0], *rest), flush=True)
+    cases = [(True, 95), (True, 50), (False, 95), (False, 50)]
+    for (is_cached, reads), medians in zip(cases, map(medians_of, zipf_loads(cleanup, options, cases))):
+        for name, (rate, *rest) in medians.items():
+            print("%-8s %-8s %4d%% %10.0f %7.2f %7.0f %7.0f %8.1f %11.0f %12.0f" % (
+                name, "cached" if is_cached else "uncached", reads, rate, rate / medians["kvrocks"][0], *rest), flush=True)
 
 
 def main():
@@ -200,8 +231,7 @@ def main():
     parser.add_argument("--scanners", type=int, default=4, metavar="N", help="connections of the scan beside them (4)")
     parser.add_argument("--dir", help="where the servers keep their files; needs 25 GB")
     options = parser.parse_args()
-    os.makedirs(os.path.dirname(KEYLOAD), exist_ok=True)
-    run("clang", "-O2", "-o", KEYLOAD, os.path.join(os.path.dirname(__file__), "keyload.c"), "-lm")
+    build_keyload()
     for name, test in ("cluster", three_nodes), ("single", one_node), ("latency", latency):
         for engine in options.engines if name in options.tests else []:
             with contextlib.ExitStack() as cleanup:

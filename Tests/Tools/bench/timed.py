@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import selectors
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -160,3 +161,16 @@ class TimedContender(Contender):
 def alternating(rounds, contenders):
     """Each contender once per round, in reverse order every other round, so that a drift of the machine favours none."""
     return [contender for number in range(rounds) for contender in contenders[::-1 if number % 2 else 1]]
+
+
+def take_turns(rounds, contenders, measure):
+    """By contender, what `measure(contender)` returned in each round."""
+    runs = {contender: [] for contender in contenders}
+    for contender in alternating(rounds, contenders):
+        runs[contender].append(measure(contender))
+    return runs
+
+
+def medians_of(runs):
+    """By contender, the median of each metric of `take_turns`."""
+    return {contender: [statistics.median(column) for column in zip(*rounds)] for contender, rounds in runs.items()}
