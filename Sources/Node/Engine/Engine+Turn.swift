@@ -258,8 +258,16 @@ extension Engine {
         }
     }
 
+    /// In every turn of a shutdown: a transfer fails if its successor has just died or restarted, and an election may be won late.
+    private mutating func transferLeaderships() {
+        for group in groups.replicas.ids where groups.replicas[group].isLeader {
+            groups.replicas[group].transferLeadership(context.moment)
+        }
+    }
+
     /// Routes the turn's commands, and has each active group propose, write and send.
     private mutating func endTurnOfGroups() {
+        if context.isShuttingDown { transferLeaderships() }
         groups.spill(&context)
         let keyBytes = groups.keyBytes()
         divideMemory(keyBytes: keyBytes)

@@ -236,9 +236,6 @@ public struct Engine: ~Copyable {
         context.hasMoreWork = true
         self.shutdown.begin(now: now.boot, slack: context.liveness.slack)
         context.log(.notice, "shutdown")
-        for group in groups.replicas.ids where groups.replicas[group].isLeader {
-            groups.replicas[group].transferLeadership(context.moment)
-        }
     }
 
     // MARK: The history file

@@ -1,6 +1,7 @@
 import Bytes
 import Configuration
 import Engine
+import PeerProtocol
 import Raft
 import Testing
 
@@ -45,6 +46,24 @@ extension EngineCluster {
         cluster.nodes[leader].process?.engine.shutdown(now: cluster.now)
         cluster.nodes[leader].process?.hasEvents = true
         #expect(cluster.run(seconds: 0.2) { cluster.leader() == 3 - leader - node })
+    }
+
+    @Test func `a leader that stops begins another transfer if the first has timed out`() throws {
+        let cluster = try EngineCluster.formed()
+        let leader = try #require(cluster.leader())
+        cluster.replace = { bytes, _, _ in
+            let span = bytes.span
+            guard let frame = try? PeerFrame(in: span), frame.kind == .raft else { return bytes }
+            var reader = ByteReader(frame.body)
+            _ = try? reader.readVarint()
+            return (try? RaftMessage.decode(&reader))?.body == .timeoutNow ? nil : bytes
+        }
+        cluster.nodes[leader].process?.engine.shutdown(now: cluster.now)
+        cluster.nodes[leader].process?.hasEvents = true
+        cluster.run(milliseconds: 450)
+        #expect(cluster.leader() == leader)
+        cluster.replace = nil
+        #expect(cluster.run(seconds: 0.3) { ![nil, leader].contains(cluster.leader()) })
     }
 
     @Test(arguments: [false, true]) func `a ping carries the flag beside the priority`(
