@@ -13,7 +13,7 @@ import time
 
 from .. import SLOWDOWN
 from .gateway import encode, start_with_tokens, token
-from .support import GONE, run, same, trial, wait
+from .support import REVOCATION_SECONDS, GONE, run, same, trial, wait
 
 SECRET = "0123456789abcdef" * 2
 KATE, KELVIN = "Kate", "\u212aate"
@@ -182,7 +182,7 @@ def certificates(site):
         same([resumed.recv(12), resumed.session_reused], [b"HTTP/1.1 200", True])
     assert not export.ends_by(time.time() + 0.5)
     client.ok("ACL", "SETUSER", "app", "off")
-    assert export.ends_by(time.time() + SLOWDOWN)
+    assert export.ends_by(time.time() + REVOCATION_SECONDS)
     same(user(foreign), 401)
 
 
@@ -202,6 +202,9 @@ def secrets_stay_hidden(site):
         assert "hunter2" not in text, text
 
 
+ESTABLISHED = "01"  # in /proc/net/tcp
+
+
 class Stream:
     """A request that has begun, and whose caller neither reads nor sends anything more."""
 
@@ -210,6 +213,7 @@ class Stream:
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         self.socket.settimeout(20 * SLOWDOWN)
         self.socket.connect(("127.0.0.1", node.http))
+        self.ports = "%04X" % node.http, "%04X" % self.socket.getsockname()[1]
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname="localhost")
         head = " %s HTTP/1.1\r\nHost: localhost\r\n%s" % (path, "Authorization: Bearer %s\r\n" % login if login else "")
@@ -225,7 +229,16 @@ class Stream:
     def ends_by(self, deadline):
         poll = select.poll()
         poll.register(self.socket, select.POLLRDHUP)
-        return bool(poll.poll(max(0, deadline - time.time()) * 1000))
+        while not poll.poll(20) and self.is_open_at_the_gateway():
+            if time.time() >= deadline:
+                return False
+        return True
+
+    def is_open_at_the_gateway(self):
+        """A stream that is revoked before it has stalled is closed without a reset, and its FIN waits behind the unread data."""
+        with open("/proc/net/tcp") as file:
+            rows = [line.split() for line in file][1:]
+        return all(row[3] == ESTABLISHED for row in rows if (row[1][-4:], row[2][-4:]) == self.ports)
 
 
 @trial
@@ -247,13 +260,13 @@ def revocation_ends_streams(site):
         ("no reads", session, change("-@read"), 2), ("expired", lambda: signed(name="u", exp=expires), expiry, 3),
     ]:
         admin.ok("ACL", "SETUSER", "u", "reset", "on", ">p", "~app:*", "+@all")
-        expires = time.time() + 1.5 * SLOWDOWN
+        expires = time.time() + 1.5 * REVOCATION_SECONDS
         login = log_in()
         streams = [Stream(node, path, login) for path in paths[:ending]]
         same([stream.ends_by(time.time() + 0.1) for stream in streams], [False] * ending, name)
         revoke(login)
         begun = time.time()
-        same([stream.ends_by(begun + SLOWDOWN) for stream in streams], [True] * ending, name)
+        same([stream.ends_by(begun + REVOCATION_SECONDS) for stream in streams], [True] * ending, name)
         slowest = max(slowest, time.time() - begun)
         assert b"event: error" in streams[0].socket.recv(65536), name
         if log_in == session and ending == 3:
