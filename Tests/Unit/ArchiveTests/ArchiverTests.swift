@@ -125,6 +125,22 @@ import Testing
         #expect(failure { try archive.point(named: names[1]) }.hasPrefix("no cut succeeded"))
     }
 
+    @Test func `an archive is verified even if it keeps less than an interval`() throws {
+        let fixture = try ArchiveFixture(baseSeconds: 2, windowSeconds: 2)
+        var runs = 0
+        let task = ScheduledVerification(writer: fixture.writer, intervalMilliseconds: 30_000) {
+            _ in
+            runs += 1
+            return []
+        }
+        for _ in 0..<40 {
+            try fixture.run(seconds: 1)
+            _ = try task.step(now: 0)
+        }
+        let times = try #require(try fixture.read().catalog.timelines.first?.times)
+        #expect(times.upperBound - times.lowerBound < 15_000 && runs >= 1)
+    }
+
     @Test func `verification runs once in an interval, and its outcome is kept`() throws {
         let fixture = try ArchiveFixture()
         var runs = 0

@@ -14,7 +14,11 @@ struct ScheduledVerification: ArchiverTask {
             let oldest = archive.catalog.timelines.first?.backups.first
         else { return false }
         var record = archive.catalog.verification
-        let since = record.attempted > 0 ? record.attempted : oldest.time
+        // The oldest base may never be an interval old, because of the retention. So the first attempt is due when the archive
+        // spans a multiple of the interval.
+        let since =
+            record.attempted > 0
+            ? record.attempted : oldest.time - oldest.time % intervalMilliseconds
         guard abs(latest.cut.time - since) >= intervalMilliseconds else { return false }
         // Recorded first, so that a replay that kills the archiver is not repeated at once.
         record.attempted = latest.cut.time
