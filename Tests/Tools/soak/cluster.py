@@ -5,6 +5,7 @@ import os
 import re
 import secrets
 import shutil
+import socket
 import subprocess
 import threading
 
@@ -91,6 +92,9 @@ class Cluster:
             self.running.add(node)
 
     def stop(self, node, is_graceful):
+        if is_graceful and node.process.poll() is None:
+            # A process that has just been started has no signal handler yet.
+            eventually(lambda: socket.create_connection(("127.0.0.1", node.tls)).close() or True, node.name + " listens")
         with self.lock:
             self.check(node)
             self.running.remove(node)
