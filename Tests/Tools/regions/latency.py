@@ -54,7 +54,7 @@ def ramp(site):
 
 @trial
 def failover_in_one_region(site):
-    """docs/benchmarks.md has the time without regions, and the same limit."""
+    """`scripts/bench --failover` measures the same without regions."""
     cluster, pauses = Cluster(site, "a1 a2 a3"), []
     for _ in range(site.either(9, 3)):
         leader = cluster.groups()[0]["leader"][0]
