@@ -13,7 +13,7 @@ import time
 
 from .. import SLOWDOWN
 from .gateway import encode, start_with_tokens, token
-from .support import REVOCATION_SECONDS, GONE, run, same, trial, wait
+from .support import GONE, run, same, trial, wait
 
 SECRET = "0123456789abcdef" * 2
 KATE, KELVIN = "Kate", "\u212aate"
@@ -182,7 +182,7 @@ def certificates(site):
         same([resumed.recv(12), resumed.session_reused], [b"HTTP/1.1 200", True])
     assert not export.ends_by(time.time() + 0.5)
     client.ok("ACL", "SETUSER", "app", "off")
-    assert export.ends_by(time.time() + REVOCATION_SECONDS)
+    assert export.ends_by(time.time() + SLOWDOWN)
     same(user(foreign), 401)
 
 
@@ -260,13 +260,13 @@ def revocation_ends_streams(site):
         ("no reads", session, change("-@read"), 2), ("expired", lambda: signed(name="u", exp=expires), expiry, 3),
     ]:
         admin.ok("ACL", "SETUSER", "u", "reset", "on", ">p", "~app:*", "+@all")
-        expires = time.time() + 1.5 * REVOCATION_SECONDS
+        expires = time.time() + 1.5 * SLOWDOWN
         login = log_in()
         streams = [Stream(node, path, login) for path in paths[:ending]]
         same([stream.ends_by(time.time() + 0.1) for stream in streams], [False] * ending, name)
         revoke(login)
         begun = time.time()
-        same([stream.ends_by(begun + REVOCATION_SECONDS) for stream in streams], [True] * ending, name)
+        same([stream.ends_by(begun + SLOWDOWN) for stream in streams], [True] * ending, name)
         slowest = max(slowest, time.time() - begun)
         assert b"event: error" in streams[0].socket.recv(65536), name
         if log_in == session and ending == 3:

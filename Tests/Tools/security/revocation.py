@@ -6,7 +6,7 @@ import time
 
 from .. import SLOWDOWN
 from ..resp import ConnectionLost, encoded, is_error
-from .support import REVOCATION_SECONDS, fields, same, trial, wait
+from .support import fields, same, trial, wait
 
 EVERYTHING = "reset", "on", ">x", "~*", "&*", "+@all"
 
@@ -142,7 +142,7 @@ def every_stream_ends(site):
             rules = {"first rule": first, "second rule": second}.get(way, way).split()
             started = time.monotonic()
             assert not is_error(admin("ACL", "DELUSER", name) if way == "deleted" else admin("ACL", "SETUSER", name, *rules))
-            if end := ends_at(clients[name], started + REVOCATION_SECONDS):
+            if end := ends_at(clients[name], started + SLOWDOWN):
                 slowest = max(slowest, end - started)
             else:
                 missed.append((name, way))

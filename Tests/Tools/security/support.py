@@ -14,9 +14,6 @@ from .. import SLOWDOWN, SERVER, nodes
 from ..resp import Connection, ConnectionLost, encoded, is_error
 from ..trials import GONE, TOOL, run, same, trial, wait  # the trials import these from here
 
-# A stream must end this soon after its revocation. The short form shares the processors with builds and simulations.
-REVOCATION_SECONDS = (3 if os.environ.get("SKEIN_SHORT") == "1" else 1) * SLOWDOWN
-
 NOAUTH = b"-NOAUTH Authentication required."
 
 
