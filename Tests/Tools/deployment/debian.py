@@ -6,6 +6,7 @@ import contextlib
 import glob
 import gzip
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -39,12 +40,26 @@ def dpkg(root, *arguments):
     expect(done.returncode == 0, "dpkg %s %s" % (arguments[0], done.stderr[-1000:] if done.returncode else ""))
 
 
+def check_accounts(work):
+    """An earlier installation by hand may have left only the user, or only its group."""
+    for file, line in ("group", "skein:x:777:"), ("passwd", "skein:x:777:1::/:/bin/false"):
+        root = "%s/only-%s" % (work, file)
+        os.makedirs(root + "/etc/skein")
+        for name in "passwd", "group", "skein/skein.conf":
+            pathlib.Path(root, "etc", name).write_text(line + "\n" if name == file else "")
+        done = subprocess.run([*AS_ROOT, "env", "DPKG_ROOT=" + root, "sh", ROOT + "/conf/debian/postinst", "configure"], stdout=subprocess.DEVNULL)
+        group = "skein:x:%d:" % os.stat(root + "/etc/skein/skein.conf").st_gid
+        expect(done.returncode == 0 and group in output("cat", root + "/etc/group") and "skein:" in output("cat", root + "/etc/passwd"),
+               "with skein only in /etc/%s, the service can read its configuration" % file)
+
+
 def main():
     argparse.ArgumentParser(prog="scripts/test deployment package", description=__doc__).parse_args()
     with contextlib.ExitStack() as cleanup:
         work = tempfile.mkdtemp(prefix="skein-package-")
         cleanup.callback(subprocess.run, [*AS_ROOT, "rm", "-rf", work])
         root = work + "/root"
+        check_accounts(work)
         output(ROOT + "/scripts/build", "--package", work, env=dict(os.environ, SKEIN_SERVER=SERVER))
         with tarfile.open(*glob.glob(work + "/*.tar.gz")) as archive:
             names = {name.partition("/")[2] for name in archive.getnames()}
