@@ -69,6 +69,9 @@ def main():
         install(*glob.glob(work + "/*.deb"), root)
         expect(set(os.listdir(root + "/usr/bin")) == set(PROGRAMS), "the Debian package has the programs")
         expect("\nskein:" in output("cat", root + "/etc/passwd"), "the user exists")
+        notices = output("cat", root + "/usr/share/doc/skein/copyright")
+        expect(all(text in notices for text in ("Foundation", "Runtime Library Exception", "Unicode, Inc.", "BoringSSL", "Yann Collet")),
+               "the notices cover the Swift runtime, ICU, BoringSSL and xxHash")
         with gzip.open(root + "/usr/share/man/man1/skein-recover.1.gz", "rt") as page:
             expect("skip\\-command" in page.read(), "a subcommand's manual page lists its options")
         expect("recover" in output("cat", root + "/usr/share/bash-completion/completions/skein"), "bash completes subcommands")
