@@ -66,60 +66,32 @@ private final class S3Process: Sendable {
     /// Only for a process that hangs, or a server that trickles: `skein-s3` notices silence much sooner.
     private static let callTimeoutSeconds = 1800
 
-    private let id: pid_t
-    private let socket: Int32
+    private let child: ChildProcess
 
     init(url: String) throws(ObjectStoreError) {
-        var ends: [Int32] = [-1, -1]
-        guard
-            socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0
-        else { throw ObjectStoreError(errno, "create", "a socket") }
-        defer { close(ends[1]) }
+        let child = try ChildProcess(
+            [Self.program, url], advice: " (scripts/build --s3 builds it)")
         var timeout = timeval(tv_sec: Self.callTimeoutSeconds, tv_usec: 0)
         for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
-            setsockopt(ends[0], SOL_SOCKET, option, &timeout, socklen_t(MemoryLayout<timeval>.size))
+            setsockopt(
+                child.socket, SOL_SOCKET, option, &timeout, socklen_t(MemoryLayout<timeval>.size))
         }
-
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO)
-        let program = Self.program
-        let words: [UnsafeMutablePointer<CChar>?] = [strdup(program), strdup(url), nil]
-        defer { for word in words { free(word) } }
-        var id: pid_t = 0
-        let code = posix_spawnp(&id, program, &actions, nil, words, environ)
-        guard code == 0 else {
-            close(ends[0])
-            throw ObjectStoreError(code, "start", "\(program) (scripts/build --s3 builds it)")
-        }
-        self.id = id
-        socket = ends[0]
+        self.child = child
     }
 
     deinit {
-        close(socket)
-        kill(id, SIGKILL)
-        while waitpid(id, nil, 0) < 0, errno == EINTR {}
+        kill(child.id, SIGKILL)
+        child.closeAndWait()
     }
 
-    var channel: StoreChannel { StoreChannel(socket: socket) }
+    var channel: StoreChannel { StoreChannel(socket: child.socket) }
 
     var isRunning: Bool {
-        var hangup = pollfd(fd: socket, events: 0, revents: 0)
+        var hangup = pollfd(fd: child.socket, events: 0, revents: 0)
         return poll(&hangup, 1, 0) == 0
     }
 
     private static var program: String {
         getenv("SKEIN_S3").map { String(cString: $0) } ?? programBesideThisOne("skein-s3")
     }
-}
-
-/// The path of the program with this name in the running program's directory, or else the name, to look up in `PATH`.
-public func programBesideThisOne(_ name: String) -> String {
-    var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
-    _ = readlink("/proc/self/exe", &path, Int(PATH_MAX))
-    let folder = path.prefix(path.lastIndex(of: UInt8(ascii: "/")) ?? 0)
-    let beside = String(decoding: folder, as: UTF8.self) + "/" + name
-    return access(beside, X_OK) == 0 ? beside : name
 }

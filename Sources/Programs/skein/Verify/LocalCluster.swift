@@ -6,9 +6,6 @@ import Server
 final class LocalCluster {
     static let names = ["n1", "n2", "n3"]
 
-    /// The node's process, which leads a process group, and the socket whose closing kills it.
-    private typealias Child = (id: pid_t, lifeline: Int32)
-
     /// `$0` is the server. The subshell outlives this process, and only to kill the node.
     private static let script =
         #"trap '' HUP; exec 3<&0; (read -r _ <&3; kill -9 0) & exec "$0" "$1.conf" >>"$1.log" 2>&1"#
@@ -17,7 +14,8 @@ final class LocalCluster {
     /// Where the nodes serve clients.
     let addresses: [String]
     var keepsFiles = false
-    private var children: [String: Child] = [:]
+    /// Each leads a process group, and is killed when its socket is closed.
+    private var children: [String: ChildProcess] = [:]
     private var earlierCrashes: [String] = []
 
     init() throws {
@@ -53,7 +51,8 @@ final class LocalCluster {
     func start() throws {
         let server = programBesideThisOne("skein-server")
         for name in Self.names where children[name] == nil {
-            children[name] = try spawn(["sh", "-c", Self.script, server, "\(directory)/\(name)"])
+            children[name] = try ChildProcess(
+                ["sh", "-c", Self.script, server, "\(directory)/\(name)"], inOwnGroup: true)
         }
     }
 
@@ -61,8 +60,7 @@ final class LocalCluster {
         noteCrash(of: name)
         guard let child = children.removeValue(forKey: name) else { return }
         Glibc.kill(-child.id, SIGKILL)
-        close(child.lifeline)
-        while waitpid(child.id, nil, 0) < 0, errno == EINTR {}
+        child.closeAndWait()
     }
 
     func setPaused(_ isPaused: Bool, _ name: String) {
@@ -78,9 +76,8 @@ final class LocalCluster {
     /// Kills the nodes, and removes their files unless it `keepsFiles`.
     func remove() {
         Self.names.forEach(kill)
-        guard !keepsFiles, let child = try? spawn(["rm", "-rf", "--", directory]) else { return }
-        while waitpid(child.id, nil, 0) < 0, errno == EINTR {}
-        close(child.lifeline)
+        guard !keepsFiles else { return }
+        try? ChildProcess(["rm", "-rf", "--", directory], inOwnGroup: true).closeAndWait()
     }
 
     private func noteCrash(of name: String) {
@@ -88,37 +85,10 @@ final class LocalCluster {
             return
         }
         children[name] = nil
-        close(child.lifeline)
+        close(child.socket)
         let log = (try? TextFile.read("\(directory)/\(name).log")) ?? ""
         earlierCrashes.append(
             "\(name) has ended by itself: \(log.split(separator: "\n").last ?? "")")
-    }
-
-    /// In a process group of its own, which Ctrl-C does not reach.
-    private func spawn(_ words: [String]) throws -> Child {
-        var ends: [Int32] = [-1, -1]
-        guard
-            socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0
-        else { throw Self.failure("create a socket") }
-        defer { close(ends[1]) }
-        var (actions, attributes) = (posix_spawn_file_actions_t(), posix_spawnattr_t())
-        posix_spawn_file_actions_init(&actions)
-        posix_spawnattr_init(&attributes)
-        let arguments: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
-        defer {
-            posix_spawn_file_actions_destroy(&actions)
-            posix_spawnattr_destroy(&attributes)
-            for argument in arguments { free(argument) }
-        }
-        posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO)
-        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETPGROUP))
-        var id: pid_t = 0
-        let code = posix_spawnp(&id, words[0], &actions, &attributes, arguments, environ)
-        guard code == 0 else {
-            close(ends[0])
-            throw Self.failure("start \(words[0])", code)
-        }
-        return (id, ends[0])
     }
 
     /// Below the ports that the kernel gives to outgoing connections, which could take one while its node is down.
