@@ -104,6 +104,19 @@ def a_flush_is_no_silent_pass(site):
 
 
 @trial
+def corrupt_values_do_not_crash_it(site):
+    redis = site.redis("redis7")
+    client = site.client(redis.port)
+    running = Verification(site, "-p", redis.port, "-d", 600)
+    prefix = running.prefix()
+    client.many([["RPUSH", prefix + "queue:3", -1], ["SET", prefix + "payee:4", -2**63]])
+    wait(lambda: client("EXISTS", prefix + "payer:12"), "it has used those keys")
+    running.process.send_signal(signal.SIGINT)
+    assert {("impossible reply", "queue"), ("impossible reply", "transfers")} <= set(anomalies(running.result(1)))
+    same(client("DBSIZE"), 0)
+
+
+@trial
 def crash_of_a_local_node(site):
     running = Verification(site, "--local", "-d", 2)
     running.wait_for("verifying Skein")

@@ -1,12 +1,14 @@
 """It causes the faults that it says, touches only its own keys, and leaves nothing behind."""
 
 import glob
+import os
 import signal
 import time
 
 from .. import nodes
+from ..migration.support import with_references
 from ..trials import TOOL, run, same, trial, wait
-from .support import Verification, replied, verify
+from .support import Verification, anomalies, replied, verify
 
 
 def local_nodes(site):
@@ -53,6 +55,16 @@ def faults_are_undone(site):
 
 
 @trial
+def faults_without_the_first_node(site):
+    skein = site.skein(3)
+    running = Verification(site, "-p", skein.base, "--faults", "-d", 600)
+    running.prefix()
+    skein.kill(1)
+    earlier = len(running.output())
+    wait(lambda: "transfer the leadership" in running.output()[earlier:], "it causes a fault through another node", 60)
+
+
+@trial
 def only_its_prefix_also_when_interrupted(site):
     """As the user of docs/verify.md, who may touch no other key, while a node is killed."""
     skein = site.skein(3, "initial-groups 4")
@@ -73,16 +85,72 @@ def only_its_prefix_also_when_interrupted(site):
 
 @trial
 def half_a_transfer_is_no_anomaly(site):
-    """Redis does not roll back a script that meets a missing permission."""
+    """Redis does not roll back a script that meets a missing permission, and without MULTI it runs each command by itself."""
+    redis = site.redis("redis7")
+    client = site.client(redis.port)
+    for rule in "-incr", "-incr", "-@transaction", "-@transaction":
+        same(client("ACL SETUSER user on nopass ~* +@all"), "OK")
+        running = Verification(site, "-p", redis.port, "--user", "user", "-c", 16, "-d", 600)
+        wait(lambda: client("KEYS *payer*"), "it transfers")
+        # After the pause, all clients' commands run at once. Otherwise the run might end before anybody has read the half.
+        client.many([["ACL", "SETUSER", "user", rule], ["CLIENT", "PAUSE", 200]])
+        same(running.result(2)["anomalies"], [], rule)
+
+
+@trial
+def a_missing_permission_hides_no_anomaly(site):
     redis = site.redis("redis7")
     client = site.client(redis.port)
     running = Verification(site, "-p", redis.port, "-d", 600)
-    payers = wait(lambda: client("KEYS *payer*"), "it transfers")
-    # What such a script leaves. By itself, the run might end before anybody has read it.
-    client.many([["DECR", key] for key in payers + client("KEYS *payer*")])
-    time.sleep(1)
+    prefix = running.prefix()
+    client.many([["DECR", "%spayer:%d" % (prefix, number)] for number in range(10)])
+    wait(lambda: client("EXISTS", prefix + "payee:20"), "it has left those accounts behind")
     same(client("ACL SETUSER default -incr"), "OK")
-    same(running.result(2)["anomalies"], [])
+    assert ("impossible reply", "transfers") in anomalies(running.result(1))
+
+
+@with_references("redis7", "valkey9")
+def a_denied_command_is_refused(site, reference):
+    server = site.redis(reference)
+    same(site.client(server.port)("ACL SETUSER default -set"), "OK")
+    result = verify(site, "-p", server.port, "-d", 600, code=2)
+    register = result["workloads"][0]
+    assert register["refused"] > 0 and register["unknown"] == 0, result
+    assert "The user needs ~skein:verify:* " in result["obstacles"][0], result
+
+
+@trial
+def refused_writes_prove_nothing(site):
+    skein = site.skein(1)
+    client = site.client(skein.base)
+    same(client.many([["SET", "large", "x" * 3_000_000], ["CONFIG", "SET", "maxmemory", "1mb"]]), ["OK", "OK"])
+    wait(lambda: client("SET small x").startswith("OOM"), "the memory is full")
+    obstacle, = verify(site, "-p", skein.base, "-d", 2, code=2)["obstacles"]
+    assert "SET" in obstacle and "OOM" in obstacle and "GET" not in obstacle, obstacle
+
+
+@trial
+def unchecked_histories_prove_nothing(site):
+    """Pops and pushes without replies leave too many orders to try."""
+    redis = site.redis("redis7")
+    client = site.client(redis.port)
+
+    def attempt():
+        running = Verification(site, "-p", redis.port, "-c", 16, "-d", 1, "--rate", 1200)
+        while running.process.poll() is None and "once more" not in running.output():
+            client("CLIENT KILL TYPE normal")
+            time.sleep(0.05)
+        result = running.result(None)
+        return result["workloads"][2]["unchecked"] > 1 and result
+    result = wait(attempt, "two histories were too hard", 120)
+    assert result["verdict"] == "inconclusive" and any("histories of queue" in text for text in result["obstacles"]), result
+
+
+@trial
+def the_report_may_be_a_link(site):
+    os.symlink("target.html", site.path("link.html"))
+    verify(site, "-p", site.redis("redis7").port, "-d", 1, "--report", site.path("link.html"))
+    assert os.path.islink(site.path("link.html")) and os.path.getsize(site.path("target.html")) > 0
 
 
 @trial

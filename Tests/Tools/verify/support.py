@@ -1,6 +1,7 @@
 """Runs `skein verify`, and reads its report."""
 
 import json
+import re
 import time
 
 from .. import SLOWDOWN
@@ -14,8 +15,14 @@ class Verification(Background):
         super().__init__(site, ["env", "TMPDIR=" + site.dir, *env, TOOL, "verify", "-o", "json", "--report", self.page, *map(str, arguments)])
 
     def result(self, code):
-        same(self.process.wait(180 * SLOWDOWN), code, self.output())
+        """With None, any exit code will do."""
+        ended = self.process.wait(180 * SLOWDOWN)
+        same(ended, ended if code is None else code, self.output())
         return json.loads(self.output().splitlines()[-1])
+
+    def prefix(self):
+        self.wait_for("keys below")
+        return re.search(r"keys below (\S+)", self.output())[1]
 
     def html(self):
         with open(self.page) as file:

@@ -26,7 +26,9 @@ public struct ChangesFollower {
         func text(_ part: ParsedReply) -> String {
             String(decoding: part.bytes ?? [], as: UTF8.self)
         }
-        guard reply.elements.count == 2 else {
+        guard reply.elements.count == 2,
+            reply.elements[1].elements.allSatisfy({ $0.elements.count >= 5 })
+        else {
             problems.append("SKEIN.CHANGES: \(reply.summary)")
             return 0
         }
@@ -37,7 +39,7 @@ public struct ChangesFollower {
                 (values, gaps) = ([:], gaps + 1)
                 continue
             }
-            if let last = values.updateValue(value, forKey: text(change[1])), value != last + 1 {
+            if let last = values.updateValue(value, forKey: text(change[1])), value != last &+ 1 {
                 problems.append("\(text(change[1])) is \(value) after \(last)")
             }
         }

@@ -57,8 +57,9 @@ public final class QueueWorkload: PrefixedWorkload {
         case (.pop, .reply(.null)): journal.replied(token, .popped(nil), now: now)
         case (.pop, .reply(let reply)) where Self.element(of: reply) != nil:
             journal.replied(token, .popped(Self.element(of: reply)), now: now)
-        case (.range, .reply(.array(let items))):
-            let elements = items.compactMap { $0.number.map { UInt64($0) } }
+        case (.range, .reply(.array(let items)))
+        where items.allSatisfy({ Self.element(of: $0) != nil }):
+            let elements = items.compactMap { Self.element(of: $0) }
             journal.replied(token, .elements(elements), now: now)
         case (let call, .reply(let reply)):
             broken.append(Violation(name, "\(call) got the reply \(reply.summary)"))
@@ -68,7 +69,7 @@ public final class QueueWorkload: PrefixedWorkload {
     /// LPOP replies with the element, BLPOP with the key before it, and BLMPOP with an array in its place.
     private static func element(of reply: ParsedReply) -> UInt64? {
         if case .array(let items) = reply { return items.last.flatMap(element) }
-        return reply.number.map { UInt64($0) }
+        return reply.number.flatMap { UInt64(exactly: $0) }
     }
 
     public func beginAnew() { objects.beginAnew() }

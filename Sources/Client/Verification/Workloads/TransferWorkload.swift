@@ -10,7 +10,9 @@ public final class TransferWorkload: PrefixedWorkload {
 
     private var journal = Journal<CounterModel>()
     private var objects: RotatingObjects
-    private var broken: [Violation] = []
+    private var broken: [(object: Int, violation: Violation)] = []
+    /// The pairs that `excuse` has taken out of the check.
+    private var excused: Set<Int> = []
     private let usesMulti: Bool
     private let prefix: String
 
@@ -68,17 +70,29 @@ public final class TransferWorkload: PrefixedWorkload {
         case .reply(.error(let text)) where text.hasPrefix("EXECABORT"): journal.rejected(token)
         case .reply(let reply):
             guard let count = Self.transfers(in: reply) else {
-                return broken.append(
-                    Violation(
-                        name, "\(accounts(journal.items[token].object)) hold \(reply.summary)"))
+                let object = journal.items[token].object
+                let violation = Violation(name, "\(accounts(object)) hold \(reply.summary)")
+                return broken.append((object: object, violation: violation))
             }
             journal.replied(token, count, now: now)
         }
     }
 
+    /// A missing permission has stopped the call with this token halfway, which is no fault of the server. If it is a
+    /// transfer, its two accounts are not judged.
+    public func excuse(_ token: Int) {
+        let item = journal.items[token]
+        if item.entry.call == .increment { excused.insert(item.object) }
+    }
+
     /// Nil if the reply is no balance, or two that do not add up.
     private static func transfers(in reply: ParsedReply) -> Int64? {
-        func balance(_ reply: ParsedReply) -> Int64? { reply == .null ? 0 : reply.number }
+        func balance(_ reply: ParsedReply) -> Int64? {
+            if reply == .null { return 0 }
+            // The lowest number cannot be negated.
+            guard let number = reply.number, number != Int64.min else { return nil }
+            return number
+        }
         guard case .array(let items) = reply else { return balance(reply).map(abs) }
         let both = items.compactMap(balance)
         return both.count == 2 && both[0] == -both[1] ? abs(both[0]) : nil
@@ -95,8 +109,9 @@ public final class TransferWorkload: PrefixedWorkload {
 
     public func check() -> WorkloadVerdict {
         var verdict = journal.verdict()
-        verdict.violations = broken
-        for (object, history) in journal.histories() where object >= objects.firstCounted {
+        verdict.violations = broken.filter { !excused.contains($0.object) }.map { $0.violation }
+        for (object, history) in journal.histories()
+        where object >= objects.firstCounted && !excused.contains(object) {
             journal.judge(
                 Preparation.counter(history), of: accounts(object).joined(separator: " and "),
                 in: name, &verdict)

@@ -110,7 +110,7 @@ struct Verify: ParsableCommand {
             target, clientsPerWorkload: clients, rate: rate, duration: .seconds(Int64(duration)))
         say("verifying \(target.title) for \(duration) s, with keys below \(run.prefix)")
         run.start()
-        var nemesis = faults || local ? Nemesis(database.member, cluster, run) : nil
+        var nemesis = faults || local ? Nemesis(target.member, cluster, run) : nil
         while run.wait(.seconds(nemesis == nil ? 1 : 2)) { nemesis?.strike() }
         var result = run.finish()
         result.crashes = cluster?.crashes ?? []
@@ -132,7 +132,9 @@ struct Verify: ParsableCommand {
 
     /// Leaves an earlier report as it is.
     private func checkReportIsWritable() throws {
-        let isNew = access(report, F_OK) != 0
+        // A link to a file that does not exist yet must stay.
+        var status = stat()
+        let isNew = lstat(report, &status) != 0
         let descriptor = open(report, O_WRONLY | O_CREAT | O_CLOEXEC, 0o644)
         guard descriptor >= 0 else { throw reportError() }
         close(descriptor)

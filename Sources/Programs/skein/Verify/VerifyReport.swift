@@ -43,12 +43,17 @@ struct VerifyReport {
         (self.title, self.timeline) = (title, timeline)
     }
 
-    mutating func add(_ verdict: WorkloadVerdict, of workload: String) {
+    mutating func add(_ verdict: WorkloadVerdict, of workload: String, keyCount: Int) {
         workloads.append((workload, verdict))
         if verdict.undecided > 0 {
-            warnings.append(
+            let text =
                 "\(verdict.undecided) histories of \(workload) had too many unknown outcomes to be checked"
-            )
+            // A few are to be expected in a long run with many faults.
+            if verdict.undecided * 10 > keyCount {
+                obstacles.append(text)
+            } else {
+                warnings.append(text)
+            }
         }
         for violation in verdict.violations {
             let kind =

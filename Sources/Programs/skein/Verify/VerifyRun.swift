@@ -38,6 +38,7 @@ final class VerifyRun: @unchecked Sendable {
     private let lock = Mutex(())
     private let workloads: [any PrefixedWorkload]
     private var timeline: VerifyTimeline
+    private var coverage = VerifyCoverage()
     /// Why the run cannot go on.
     private var obstacle: String?
 
@@ -149,26 +150,40 @@ final class VerifyRun: @unchecked Sendable {
         on connection: VerifyTarget.Link
     ) throws -> Bool {
         var (outcome, error) = (Outcome.unknown, String?.none)
+        var hasRunInPart = false
         // The time that a blocking pop takes says nothing about the servers.
         let blocks = call.command.arguments[0].starts(with: "BL".utf8)
         defer {
             lock.withLock { _ in
                 let now = now
                 workload.finish(call.token, outcome, now: now)
+                if hasRunInPart, let transfers = workload as? TransferWorkload {
+                    transfers.excuse(call.token)
+                }
                 guard let sent else { return }
                 if case .reply = outcome {
+                    coverage.note(successOf: call.command)
                     if !blocks { timeline.note(successOf: connection.address, from: sent, to: now) }
                 } else {
+                    coverage.note(failureOf: call.command, error: error)
                     timeline.note(error: error, at: now)
                 }
             }
         }
         let commands = call.behind + [call.command] + call.ahead
         let replies = try connection.node.call(all: commands.map(\.arguments))
-        if let text = replies.compactMap(\.errorText).first(where: VerifyTarget.isPermanent) {
+        let reply = replies[call.behind.count]
+        // EXEC has the errors of its commands as elements.
+        let errorTexts: [String] = (replies + reply.elements).compactMap { $0.errorText }
+        if let text = errorTexts.first(where: VerifyTarget.isPermanent) {
+            // If MULTI is denied, the commands after it are not queued, but run.
+            let wasUnqueued = replies.prefix(call.behind.count).contains { $0.number != nil }
+            hasRunInPart =
+                wasUnqueued || reply.errorText == nil || VerifyTarget.isDenialInScript(text)
+            outcome = hasRunInPart ? .unknown : .rejected(text)
+            error = text
             throw VerifyTarget.Unsuitable(connection.address, text)
         }
-        let reply = replies[call.behind.count]
         (outcome, error) = (Outcome(of: reply), reply.errorText)
         // Any other error may have come after a part of the command took effect.
         if let error, case .reply = outcome {
@@ -192,14 +207,12 @@ final class VerifyRun: @unchecked Sendable {
         do { try deleteKeys() } catch {
             report.warnings.append("keys below \(prefix) may be left: \(error)")
         }
-        if timeline.buckets.allSatisfy({ $0.latencies.count == 0 }), obstacle == nil {
-            report.obstacles.append("no command has succeeded")
+        if obstacle == nil, let shortfall = coverage.shortfall {
+            report.obstacles.append(shortfall)
         }
+        say("checking the histories")
         for workload in workloads {
-            var verdict = workload.check()
-            // A script that lacks a permission stops halfway, and its half of a transfer is no fault of the server.
-            if obstacle != nil, workload is TransferWorkload { verdict.violations = [] }
-            report.add(verdict, of: workload.name)
+            report.add(workload.check(), of: workload.name, keyCount: workload.keys.count)
             if let watch = workload as? ChangesWorkload, watch.deliveredCount == 0, obstacle == nil
             {
                 report.warnings.append("the watch has delivered no change")

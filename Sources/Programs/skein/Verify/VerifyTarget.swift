@@ -53,6 +53,13 @@ struct VerifyTarget: Sendable {
         }
     }
 
+    /// The login with the addresses of all nodes, so that it works while the given node is down.
+    var member: Member {
+        var member = database.member
+        (member.host, member.port) = (places.map(Self.name), nil)
+        return member
+    }
+
     var title: String {
         let addresses = places.map(Self.name).joined(separator: ", ")
         return "\(product) " + (sentinel == nil ? "at " : "through the Sentinels at ") + addresses
@@ -117,8 +124,14 @@ struct VerifyTarget: Sendable {
 
     /// Whether an error reply means that the workloads cannot run at all.
     static func isPermanent(_ error: String) -> Bool {
-        ["NOAUTH", "NOPERM", "MOVED", "CROSSSLOT", "ERR unknown command", "ERR ACL failure"]
-            .contains(where: error.hasPrefix)
+        isDenialInScript(error)
+            || ["NOAUTH", "NOPERM", "MOVED", "CROSSSLOT", "ERR unknown command"].contains(
+                where: error.hasPrefix)
+    }
+
+    /// Whether a missing permission has ended a script, whose earlier commands stay. The second text is that of Redis 7.0.
+    static func isDenialInScript(_ error: String) -> Bool {
+        ["ERR ACL failure", "ERR The user executing the script"].contains(where: error.hasPrefix)
     }
 
     /// Such a reply, with what to do about it.
@@ -131,6 +144,8 @@ struct VerifyTarget: Sendable {
                     ". Cluster mode is not supported: give Skein's usual port"
                 } else if error.hasPrefix("ERR unknown command") {
                     ". It needs Skein, Redis 7 or Valkey; for a Sentinel, give --sentinel"
+                } else if error.hasPrefix("NOPERM") || VerifyTarget.isDenialInScript(error) {
+                    ". The user needs ~\(VerifyRun.commonPrefix)* +@all -@dangerous -@admin"
                 } else {
                     ""
                 }
