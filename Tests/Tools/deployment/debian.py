@@ -68,6 +68,9 @@ def main():
 
         install(*glob.glob(work + "/*.deb"), root)
         expect(set(os.listdir(root + "/usr/bin")) == set(PROGRAMS), "the Debian package has the programs")
+        version = output(SERVER, "--version").split()[1]
+        for name in PROGRAMS:
+            expect(output(root + "/usr/bin/" + name, "--version").split()[:2] == [name, version], name + " tells its version")
         expect("\nskein:" in output("cat", root + "/etc/passwd"), "the user exists")
         notices = output("cat", root + "/usr/share/doc/skein/copyright")
         expect(all(text in notices for text in ("Foundation", "Runtime Library Exception", "Unicode, Inc.", "BoringSSL", "Yann Collet")),
