@@ -207,6 +207,22 @@ def backup_as_root(site):
 
 
 @trial
+def recovery_as_root(site):
+    """A node that runs as its own user must be able to open what root has written for it."""
+    if os.geteuid() != 0:
+        return "not applicable: needs root"
+    members, nobody = site.cluster(3), 65534
+    members[0].client().ok("SET", "key", 1)
+    for node in members:
+        node.stop()
+    directory = members[0].dir
+    run("chown", "-R", nobody, directory)
+    for arguments in ("check", "--repair"), ("recover", "--force"):
+        run(TOOL, *arguments, directory)
+        same(run("find", directory, "-user", "root"), "", arguments[0])
+
+
+@trial
 def configuration_mistakes(site):
     assert "hunter2" not in site.node("n1", "requirepas hunter2").refusal()
     assert "backup-dir" in site.node("n1", "backup-dir /dev/null/backups").refusal()

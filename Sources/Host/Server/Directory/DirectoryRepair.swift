@@ -23,6 +23,7 @@ public struct DirectoryRepair {
         let members = Engine.memberCount(in: report.nodeRecords)
         let groups = try cutLog(in: directory, report, hasPeers: members > 1)
         try removeSnapshots(in: directory, hasPeers: members > 1, groups)
+        try directory.give(toOwnerOf: directory)
     }
 
     /// Returns the groups that the log holds afterwards, with their first entries.

@@ -51,5 +51,6 @@ extension DataDirectory {
         let appender = try LogAppender(self)
         try appender.append(batch)
         try appender.finish()
+        try give(toOwnerOf: self)
     }
 }
