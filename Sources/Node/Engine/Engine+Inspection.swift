@@ -147,6 +147,8 @@ extension Engine {
         public var keyBytes: Int
         /// The last entry that evicts keys and that it has proposed as the current leader; 0 if there is none.
         public var lastEviction: LogIndex
+        /// The bytes of memory that its log takes.
+        public var logBytes: Int
     }
 
     /// All replicas of this node, the system group first.
@@ -177,7 +179,8 @@ extension Engine {
                     ? nil : groups.replicas[group].state.slots.map { $0.first.raw...$0.last.raw },
                 isRetired: groups.replicas[group].state.isRetired,
                 keyBytes: groups.replicas[group].state.context.keyspace.memoryBytes,
-                lastEviction: groups.replicas[group].evictor.proposedIndex)
+                lastEviction: groups.replicas[group].evictor.proposedIndex,
+                logBytes: groups.replicas[group].core.log.memoryBytes)
         }
     }
 

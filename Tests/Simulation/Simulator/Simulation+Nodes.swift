@@ -416,9 +416,9 @@ extension Simulation {
         let hashesNow = process.turns % hashEvery == 0 || phase == .settling || hasNewGroup
         let readings = process.readings()
         checkHomes(readings)
-        // Walking all entries in memory is slow when logs are long, so do it less often then.
+        // Walking all entries in memory is slow when logs are long or large, so do it less often then.
         let entries = readings.reduce(0) {
-            $0 + Int($1.lastIndex - min($1.firstIndex, $1.lastIndex))
+            $0 + Int($1.lastIndex - min($1.firstIndex, $1.lastIndex)) + $1.logBytes / 512
         }
         process.checkInvariants(
             walksLogs: process.turns % (1 + entries / 256) == 0,

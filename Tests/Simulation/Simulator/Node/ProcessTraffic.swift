@@ -108,4 +108,5 @@ struct ReplicaReading {
     var keyBytes = 0
     /// The last eviction that it has proposed as the current leader; 0 if there is none.
     var lastEviction: UInt64 = 0
+    var logBytes = 0
 }

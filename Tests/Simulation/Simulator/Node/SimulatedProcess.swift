@@ -377,7 +377,7 @@ final class SimulatedProcess {
                 lastIndex: $0.lastIndex,
                 appliedTerm: $0.appliedTerm, hasCommittedInTerm: $0.hasCommittedInTerm,
                 slots: $0.isRetired ? nil : $0.slots, isRetired: $0.isRetired,
-                keyBytes: $0.keyBytes, lastEviction: $0.lastEviction)
+                keyBytes: $0.keyBytes, lastEviction: $0.lastEviction, logBytes: $0.logBytes)
         }
     }
 

@@ -78,10 +78,13 @@ struct Stage {
     func leader(of group: UInt32 = 1, except: Int? = nil) -> Int? {
         var best: (node: Int, term: UInt64)?
         for node in nodes where node != except && simulation.hasKeys(node, of: group) {
-            guard let reading = reading(node, group), reading.isLeader,
+            // Not from `reading`, which reads all groups: scenarios ask this after every event.
+            let clock = simulation.nodes[node].clock.reading(at: simulation.now).boot
+            guard
+                let term = simulation.nodes[node].process?.leadership(of: group, now: clock)?.term,
                 simulation.nodes[node].pausedUntil <= simulation.now
             else { continue }
-            if reading.term > best?.term ?? 0 { best = (node, reading.term) }
+            if term > best?.term ?? 0 { best = (node, term) }
         }
         return best?.node
     }
