@@ -34,7 +34,7 @@ private final class LargeValue {
         if let name = commands.first?[0] {
             let words = commands.flatMap { $0.dropFirst() }.map { Array($0.utf8) }
             _ = runner.run(
-                [Array(name.utf8), key] + (kind == "string" ? [Array(words.joined())] : words))
+                [Array(name.utf8), key] + (kind == "string" ? [words.reduce(into: [], +=)] : words))
         }
         if kind == "hash" { run("HPEXPIRE k 25 FIELDS 3 1 2 3") }
         guard kind == "stream" else { return }

@@ -40,7 +40,8 @@ import WAL
     private func loseLast(_ batches: Int, in directory: DataDirectory, segment: UInt64) throws {
         let path = directory.path(of: segmentFileName(segment))
         var bytes = try #require(contents(ofFile: path))
-        let end = try #require(bytes.lastIndex { $0 != 0 }) / 512 * 512 + 512
+        // The rest of the preallocated segment is zeros, and slow to search.
+        let end = try #require(bytes.prefix(1 << 20).lastIndex { $0 != 0 }) / 512 * 512 + 512
         for at in end - batches * 512..<end { bytes[at] = 0 }
         write(bytes, toFile: path)
         // This test assumes that they were never synced.
