@@ -82,6 +82,11 @@ class ColdValues(Ring):
 
     name, size, pause = "cold values", 1700, 0.2
 
+    def fill(self):
+        # RocksDB's block cache and write buffers take 100 MB of writes to fill up, which would look like a leak for an hour.
+        for _ in range(8):
+            super().fill()
+
     def key(self, number):
         return "cold:%d" % number
 
