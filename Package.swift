@@ -27,7 +27,10 @@ let optimized: [SwiftSetting] =
     environment["SKEIN_DEBUG"] == "1" ? [] : [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
 /// Most tests spend their time in the code under test, and compile much faster without optimization.
-let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+/// Their module would then be emitted by a second job, which expands the macros again.
+let unoptimized: [SwiftSetting] = [
+    .unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))
+]
 
 typealias Dependencies = [Target.Dependency]
 
@@ -70,6 +73,10 @@ func system(_ name: String, _ pkgConfig: String, debian: String) -> Target {
         name: name, path: "Sources/C/\(name)", pkgConfig: pkgConfig, providers: [.apt([debian])])
 }
 
+/// SwiftPM indexes tests to discover them, which would include all of Foundation.
+let smallIndex: SwiftSetting = .unsafeFlags(
+    ["-index-ignore-system-modules"], .when(configuration: .release))
+
 /// Tests may also import what their dependencies import.
 func tests(
     _ path: String, _ dependencies: Dependencies, exclude: [String] = [],
@@ -77,7 +84,7 @@ func tests(
 ) -> Target {
     .testTarget(
         name: name(of: path), dependencies: dependencies + ["TestSupport"], path: "Tests/\(path)",
-        exclude: exclude, swiftSettings: common + settings)
+        exclude: exclude, swiftSettings: common + settings + [smallIndex])
 }
 
 // MARK: Packages
