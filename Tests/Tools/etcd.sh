@@ -43,6 +43,7 @@ if [ "${1:-}" = --benchmark ]; then
     )
 elif [ "${1:-}" != --client ]; then
     need_storage_engines
-    need /usr/bin/pg_ctlcluster postgresql
+    # The short form does not run Patroni.
+    [ "${SKEIN_SHORT:-}" = 1 ] && [ $# = 0 ] || need /usr/bin/pg_ctlcluster postgresql
     if command -v micromamba >/dev/null 2>&1; then need_kubernetes; fi
 fi
