@@ -30,6 +30,7 @@ public enum ServerCommand {
             return 0
         default: break
         }
+        maskHangup(SIG_BLOCK)
         skein_bound_free()
         skein_spare_addresses()
         let onlyChecks = arguments.contains("--check-config")
@@ -52,6 +53,14 @@ public enum ServerCommand {
             for line in "\(error)".split(separator: "\n") { complain(String(line)) }
             return failure
         }
+    }
+
+    /// A log rotation's SIGHUP must stay pending until it has a handler, or it would end a node that is still recovering.
+    private static func maskHangup(_ how: Int32) {
+        var signals = sigset_t()
+        sigemptyset(&signals)
+        sigaddset(&signals, SIGHUP)
+        pthread_sigmask(how, &signals, nil)
     }
 
     /// The configuration that the command line selects.
@@ -179,6 +188,7 @@ public enum ServerCommand {
         }
         let host = try NodeHost.start(configuration, file: file, sink: sink)
         try host.watchSignals()
+        maskHangup(SIG_UNBLOCK)
         try host.startFrontEnds()
         // With `join` only on the command line, the file alone would found another cluster.
         let fileFoundsAlone =

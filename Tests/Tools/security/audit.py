@@ -6,8 +6,10 @@ import os
 import signal
 import socket
 import struct
+import subprocess
 import time
 
+from .. import SERVER, nodes
 from ..resp import encoded
 from .support import same, trial, wait
 
@@ -49,6 +51,25 @@ def events(site):
     admin.ok("SET", "last", "1")
     node.stop()
     same([line["keys"] for line in lines(path)], [["last"]])
+
+
+@trial
+def rotation_while_the_node_starts(site):
+    """logrotate does not wait for the end of a recovery. Here the node is still reading its configuration."""
+    path = site.path("audit.jsonl")
+    node = site.node("n1", "audit-log-file " + path)
+    node.write()
+    with open(node.dir + ".log", "w") as log, open(node.file, "rb") as file:
+        node.process = nodes.spawn(site.cleanup, SERVER, "-", stdin=subprocess.PIPE, stdout=log, stderr=log)
+        # More than a pipe holds, so the node is running when this returns.
+        node.process.stdin.write(file.read() + b"# filler\n" * 20000)
+    node.process.send_signal(signal.SIGHUP)
+    node.process.stdin.close()
+    wait(lambda: node.process.poll() is not None or node.client()("PING"), "it serves or ends")
+    same(node.process.poll(), None)
+    os.rename(path, path + ".1")
+    node.process.send_signal(signal.SIGHUP)
+    wait(lambda: os.path.exists(path), "the file is reopened")
 
 
 @trial
