@@ -91,10 +91,15 @@ class Cluster:
             node.process = nodes.spawn(self.site.cleanup, SERVER, node.file, stdout=log, stderr=log)
             self.running.add(node)
 
+    def shake_hands(self, node):
+        with socket.create_connection(("127.0.0.1", node.tls), TIMEOUT) as plain_socket:
+            self.production.context.wrap_socket(plain_socket, server_hostname="127.0.0.1").close()
+        return True
+
     def stop(self, node, is_graceful):
         if is_graceful and node.process.poll() is None:
-            # A process that has just been started has no signal handler yet.
-            eventually(lambda: socket.create_connection(("127.0.0.1", node.tls)).close() or True, node.name + " listens")
+            # SIGTERM ends a node at once while it recovers. It listens then already, but completes no handshake.
+            eventually(lambda: self.shake_hands(node), node.name + " serves")
         with self.lock:
             self.check(node)
             self.running.remove(node)
