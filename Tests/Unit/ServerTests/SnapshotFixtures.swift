@@ -122,8 +122,8 @@ func typicalBytes(_ count: Int, seed: UInt64) -> [UInt8] {
     var random = SeededGenerator(seed: seed)
     var bytes: [UInt8] = []
     bytes.reserveCapacity(count + 16)
-    // Tests are not optimized, so longer data repeats a megabyte. That is beyond the window of LZ4.
-    while bytes.count < min(count, 1 << 20) {
+    // Tests are not optimized, so longer data repeats. The period is no multiple of a chunk or a piece, which stay distinct.
+    while bytes.count < min(count, 4_000_000) {
         let number = random.next()
         for shift in 0..<8 { bytes.append(UInt8(truncatingIfNeeded: number >> UInt64(8 * shift))) }
         bytes += [0x6B, 0x65, 0x79, 0x3A, 0x30, 0x30, 0x30, 0x30]
