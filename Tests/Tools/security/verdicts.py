@@ -218,6 +218,8 @@ def recovery_as_root(site):
     directory = members[0].dir
     run("chown", "-R", nobody, directory)
     for arguments in ("check", "--repair"), ("recover", "--force"):
+        # Whether the command itself creates a segment depends on timing.
+        os.chown(min(glob.glob(directory + "/wal-*")), 0, 0)
         run(TOOL, *arguments, directory)
         same(run("find", directory, "-user", "root"), "", arguments[0])
 
