@@ -417,11 +417,11 @@ extension Simulation {
         let readings = process.readings()
         checkHomes(readings)
         // Walking all entries in memory is slow when logs are long or large, so do it less often then.
-        let entries = readings.reduce(0) {
+        let walkCost = readings.reduce(0) {
             $0 + Int($1.lastIndex - min($1.firstIndex, $1.lastIndex)) + $1.logBytes / 512
         }
         process.checkInvariants(
-            walksLogs: process.turns % (1 + entries / 256) == 0,
+            walksLogs: process.turns % (1 + walkCost / 256) == 0,
             // Each group has a table for every slot to walk through.
             walksKeys: process.turns % (hashEvery * groupCount) == 0)
         watchGap(process, of: node.number, readings)
