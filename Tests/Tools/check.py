@@ -55,6 +55,15 @@ IMPORT_EXCEPTIONS = {
     "PairLiveness+Timeouts.swift": {"Synchronization"},
 }
 
+VERSION_SOURCE = "Sources/Node/NodeCore/ServerVersion.swift"
+VERSION_COPIES = {
+    "Sources/Programs/skein-s3/S3Program.swift": '"skein-s3 %s"',
+    "Sources/Programs/skein-gateway/Gateway.swift": '"skein-gateway %s"',
+    "Sources/Programs/skein-operator/OperatorProgram.swift": '"skein-operator %s"',
+    "conf/helm/skein/Chart.yaml": 'appVersion: "%s"',
+    "conf/helm/skein-operator/Chart.yaml": 'appVersion: "%s"',
+}
+
 problems = []
 
 
@@ -152,6 +161,14 @@ def check_links(path, text):
                 problem("%s: no such heading: %s#%s" % (path, link, anchor))
 
 
+def check_version():
+    """The programs and charts that cannot import the server's version must spell out the same."""
+    version = re.search(r'let skein = "(.*)"', read(VERSION_SOURCE))[1]
+    for path, pattern in VERSION_COPIES.items():
+        if pattern % version not in read(path):
+            problem("%s: lacks %s, the version in %s" % (path, pattern % version, VERSION_SOURCE))
+
+
 def main():
     os.chdir(ROOT)
     targets = package.targets()
@@ -195,6 +212,7 @@ def main():
             except SyntaxError as error:
                 problem("%s: %s" % (path, error))
     check_docstrings(listing.stdout.splitlines())
+    check_version()
     for path in pages.outdated():
         problem("%s: differs from %s; run scripts/bench --report --render" % (path, pages.RESULTS))
     for text in problems:
