@@ -4,7 +4,11 @@
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
 server=${SKEIN_SERVER:-$root/.build/release/skein-server}
-gateway=${SKEIN_GATEWAY:-$root/.build/nio/release/skein-gateway}
+nio_build=$root/.build/nio nio_flags=
+if [ "${SKEIN_NIO_UNOPTIMIZED:-}" = 1 ]; then
+    nio_build=$root/.build/nio-unoptimized nio_flags="-Xswiftc -Onone -Xswiftc -no-emit-module-separately-wmo -Xcc -O0"
+fi
+gateway=${SKEIN_GATEWAY:-$nio_build/release/skein-gateway}
 simulator=${SKEIN_SIM:-$root/.build/release/skein-sim}
 
 # say WORD...: prints a message. fail WORD...: the same, and exits.
@@ -101,7 +105,7 @@ fast="env LD_PRELOAD=libmimalloc.so MIMALLOC_LARGE_OS_PAGES=1"
 release="-c release -debug-info-format none"
 # Line tables are enough for backtraces and profiles. Full debug information makes the build much slower.
 build_store() { SKEIN_ONLY=Store $fast swift build --package-path "$root" $release -Xswiftc -gline-tables-only "$@"; }
-build_nio() { SKEIN_ONLY=NIO $fast swift build --package-path "$root" --scratch-path "$root/.build/nio" $release "$@"; }
+build_nio() { SKEIN_ONLY=NIO $fast swift build --package-path "$root" --scratch-path "$nio_build" $release $nio_flags "$@"; }
 
 # lower_priority: gives this subshell, and what it starts, only the processor time that others leave over.
 lower_priority() { sh -c 'chrt -i -p 0 $PPID 2>/dev/null || renice -n 19 $PPID >/dev/null' || true; }
@@ -119,7 +123,7 @@ all_programs="skein-server skein skein-sim skein-torture"
 
 # build_beside PRODUCT: builds a program that needs SwiftNIO, and links it beside the other programs, where they look for it.
 build_beside() { need_to_build && build_nio --product "$1" && link_beside "$1"; }
-link_beside() { ln -sf "$root/.build/nio/release/$1" "$root/.build/release/$1"; }
+link_beside() { ln -sf "$nio_build/release/$1" "$root/.build/release/$1"; }
 
 # need_programs PRODUCT...: brings the server and these programs up to date, unless SKEIN_SERVER names other binaries.
 need_programs() {

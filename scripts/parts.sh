@@ -130,7 +130,7 @@ after_nio() {
 # store_tests OPTION..., nio_tests OPTION...: run Swift tests as soon as they are built. Not through `swift test`, which takes
 # ten seconds to start, and runs only once at a time.
 store_tests() { await build-tests && swift_tests .build "$@"; }
-nio_tests() { await build-nio && swift_tests .build/nio "$@"; }
+nio_tests() { await build-nio && swift_tests "$nio_build" "$@"; }
 swift_tests() {
     bundle=$1/release/skeinPackageTests.xctest
     shift
