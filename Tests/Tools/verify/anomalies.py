@@ -7,7 +7,7 @@ import signal
 import sys
 import time
 
-from .. import ROOT, nodes
+from .. import ROOT, nodes, resp
 from ..migration.support import Site, with_references
 from ..trials import run, same, trial, wait
 from .support import Verification, anomalies, commands, replied, verify
@@ -110,7 +110,10 @@ def corrupt_values_do_not_crash_it(site):
     running = Verification(site, "-p", redis.port, "-d", 600)
     prefix = running.prefix()
     client.many([["RPUSH", prefix + "queue:3", -1], ["SET", prefix + "payee:4", -2**63]])
-    wait(lambda: client("EXISTS", prefix + "payer:12"), "it has used those keys")
+    wait(lambda: client("EXISTS", prefix + "payer:12"), "it has used that account")
+    # A queue serves 50 calls. Its clients may all block for a second, so the accounts say nothing about it.
+    wait(lambda: int(resp.info(redis.port, "commandstats")["cmdstat_rpush"].split(",")[0].removeprefix("calls=")) > 4 * 50,
+         "it has used that queue", 60)
     running.process.send_signal(signal.SIGINT)
     assert {("impossible reply", "queue"), ("impossible reply", "transfers")} <= set(anomalies(running.result(1)))
     same(client("DBSIZE"), 0)
