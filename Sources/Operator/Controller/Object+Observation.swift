@@ -86,6 +86,9 @@ extension Pod {
         }
         creationTime = object.creationTime
         tlsSecret = object.tlsSecretName
+        if object["metadata"]["labels"][Manifests.servingLabel].plain != "true" {
+            withdrawalTime = object["metadata"]["annotations"][Annotation.withdrawn].time ?? 0
+        }
     }
 
     private static func problem(of pod: Object) -> (reason: String, message: String?)? {

@@ -26,6 +26,7 @@ extension Manifests {
         public static let directives = "skein.dev/directives"
         public static let clusterID = "skein.dev/cluster-id"
         public static let replace = "skein.dev/replace"
+        public static let withdrawn = "skein.dev/withdrawn"
         /// The lines of skein.conf that stay the same for the life of a pod.
         static let config = "skein.dev/config"
         /// The lines that apply only with `Bootstrap.found`.
@@ -35,6 +36,8 @@ extension Manifests {
 
     /// The label whose value is the name of the resource.
     public static let clusterLabel = "skein.dev/cluster"
+    /// The label that is `true` on the pods of the client Service.
+    public static let servingLabel = "skein.dev/serving"
     static let zoneLabel = "topology.kubernetes.io/zone"
     static let hostLabel = "kubernetes.io/hostname"
 }

@@ -40,10 +40,12 @@ extension Manifests {
             "v1", "Service", ["metadata": ["name": .string(headlessServiceName)], "spec": spec])
     }
 
+    var servingLabels: JSON { selectorLabels.merging([Self.servingLabel: "true"]) }
+
     private var clientService: JSON {
         let service = source["service"]
         let spec: JSON = [
-            "type": service["type"], "selector": selectorLabels,
+            "type": service["type"], "selector": servingLabels,
             "ports": .array(clientPorts.map(Self.servicePort)),
         ]
         return manifest(

@@ -75,7 +75,7 @@ extension Manifests {
         // In the template, a permission to found would apply to every future pod.
         let annotations = custom["annotations"].fields.filter { !$0.0.hasPrefix(Annotation.prefix) }
         return [
-            "labels": labels.merging(.object(custom["labels"].fields)).merging(selectorLabels),
+            "labels": labels.merging(.object(custom["labels"].fields)).merging(servingLabels),
             "annotations": JSON.object(annotations).merging([
                 Annotation.revision: .string(spec.podRevision),
                 Annotation.config: .string(podConfiguration),

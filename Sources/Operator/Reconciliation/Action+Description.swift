@@ -11,6 +11,9 @@ extension Action: CustomStringConvertible {
         case .annotatePod(let ordinal, let bootstrap?, _, _):
             "telling pod \(ordinal) to \(bootstrap.rawValue) the cluster"
         case .annotatePod(let ordinal, nil, _, _): "telling pod \(ordinal) where it runs"
+        case .setServing(let ordinal, true, _): "adding pod \(ordinal) to the client Service"
+        case .setServing(let ordinal, false, _):
+            "withdrawing pod \(ordinal) from the client Service"
         case .evictPod(let ordinal, _): "evicting pod \(ordinal)"
         case .deletePod(let ordinal, _): "deleting pod \(ordinal)"
         case .markClaim(let ordinal, _, _): "recording the cluster's id on claim \(ordinal)"
@@ -36,13 +39,13 @@ extension Action: CustomStringConvertible {
         case .apply, .delete, .applyStatefulSet, .setFinalizer, .markClaim, .createCredentials,
             .deleteCredentials:
             "UpdatingObjects"
-        case .annotatePod: "PreparingPod"
+        case .annotatePod, .setServing(_, true, _): "PreparingPod"
         case .evictPod, .deletePod: "Restarting"
         case .growClaim, .orphanStatefulSet: "GrowingVolumes"
         case .deleteClaim: "DeletingVolume"
         case .rotate, .addPassword, .removePassword: "RotatingSecrets"
         case .addNode, .undrainNode: "ScalingUp"
-        case .drainNode, .removeNode: "ScalingDown"
+        case .drainNode, .setServing(_, false, _), .removeNode: "ScalingDown"
         case .applyConfigMap, .trySetting, .setSetting: "Configuring"
         }
     }

@@ -18,6 +18,8 @@ public enum Action: Hashable, Sendable {
 
     /// Sets the annotations of `Pod.bootstrap`, unless nil, and of `Pod.topology`.
     case annotatePod(Int, Bootstrap?, Topology, Identity)
+    /// Adds a pod to the client Service, or withdraws it: see `Pod.withdrawalTime`.
+    case setServing(Int, Bool, uid: String)
     /// Uses the Eviction API, which respects the disruption budget.
     case evictPod(Int, uid: String)
     /// For a pod that is down, or while an unused pod exhausts the budget. It fails if the readiness has changed since.

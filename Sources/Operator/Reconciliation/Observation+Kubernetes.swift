@@ -110,6 +110,9 @@ public struct Pod: Hashable, Sendable {
     public var problemDetail: String?
     /// Seconds since 1970.
     public var creationTime = 0
+    /// Nil while it has the label `skein.dev/serving=true`, which the client Service selects. Otherwise the annotation
+    /// `skein.dev/withdrawn`, in seconds since 1970, or 0.
+    public var withdrawalTime: Int?
     /// The name of the Secret from which it mounts its certificate.
     public var tlsSecret: String?
     /// The annotation `skein.dev/bootstrap`.

@@ -1,6 +1,10 @@
-/// Growing adds all new pods at once. Shrinking takes the highest ordinal: drain it, remove it, lower the replicas,
-/// delete its claim. A drain is undone if the spec changes back. A removal is finished, and the node added again.
+/// Growing adds all new pods at once. Shrinking takes the highest ordinal: drain it, withdraw its pod from the client
+/// Service, remove it, lower the replicas, delete its claim. A drain is undone if the spec changes back. A removal is
+/// finished, and the node added again.
 extension Reconciler {
+    /// The time for a change of endpoints to reach every kube-proxy. `skein-pod stop` waits as long.
+    static let withdrawalSeconds = 5
+
     mutating func addNodes() {
         guard let contact else { return }
         for ordinal in 0..<spec.replicas where status.disruption?.ordinal != ordinal {
@@ -95,7 +99,7 @@ extension Reconciler {
         if let last = memberOrdinals.last, last >= ordinal, let member = member(last) {
             if member.isLeaving {
                 wait("ScalingDown", "waiting for \(member.name) to leave the cluster")
-            } else if requireRemainingNodes(without: ordinal) {
+            } else if requireRemainingNodes(without: ordinal), requireWithdrawal(of: last) {
                 propose(.removeNode(last, number: member.number, via: contact))
             }
         } else if set.replicas > ordinal {
@@ -111,6 +115,29 @@ extension Reconciler {
             wait("ScalingDown", "waiting for \(spec.claimName(ordinal)) to disappear")
         } else {
             status.disruption = nil
+        }
+    }
+
+    /// Whether the client Service no longer leads to this pod. A removed node refuses clients at once, but its readiness
+    /// probe fails only seconds later.
+    private mutating func requireWithdrawal(of ordinal: Int) -> Bool {
+        guard let pod = observed.pods[ordinal] else { return true }
+        guard let time = pod.withdrawalTime else {
+            propose(.setServing(ordinal, false, uid: pod.identity.uid))
+            return false
+        }
+        // The time may come from the clock of another operator, which was ahead.
+        if abs(observed.now - time) >= Self.withdrawalSeconds { return true }
+        wait("ScalingDown", "waiting for the client Service to drop \(spec.podName(ordinal))")
+        return false
+    }
+
+    /// A pod is left outside the Service if the status that recorded its removal is lost, or if somebody edits its labels.
+    mutating func restoreWithdrawnPods() {
+        let firstRemoved = status.disruption.flatMap { $0.kind == .removal ? $0.ordinal : nil }
+        for (ordinal, pod) in observed.pods.ascending
+        where pod.withdrawalTime != nil && ordinal < firstRemoved ?? .max {
+            propose(.setServing(ordinal, true, uid: pod.identity.uid))
         }
     }
 

@@ -57,6 +57,7 @@ struct Reconciler {
         reportOldCertificates()
         recordSettings()
         maintainConfigMap()
+        restoreWithdrawnPods()
         maintainObjects()
         maintainStatefulSet()
         annotatePods()

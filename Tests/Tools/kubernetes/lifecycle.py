@@ -19,9 +19,12 @@ def scale(cluster, count):
         return cluster.is_settled()
 
     before = cluster.objects("pods")
+    # A removed node refuses clients, so no new connection may reach it.
+    newcomers = Writer(cluster, "newcomer", writes_per_connection=1)
     with cluster.step("%d -> %d nodes" % (len(before), count)):
         cluster.site.kubectl("scale", "skeincluster", cluster.name, "--replicas=%d" % count)
         wait(is_done, "there are %d nodes" % count, LIMIT_SECONDS)
+    newcomers.finish()
     same(sorted(member["name"] for member in cluster.members()), cluster.pods(count), "members")
     same(sorted(cluster.objects(CLAIMS)), ["data-" + pod for pod in cluster.pods(count)], "claims")
 

@@ -7,14 +7,13 @@ import time
 from ..trials import GONE
 from .support import same, wait
 
-WRITES_PER_CONNECTION = 25  # so that the Service's endpoints and the password are tested all the time, too
-
 
 class Writer:
-    """Sets the keys PREFIX:0, PREFIX:1 ... to their numbers. It repeats a write after a lost connection, and records every error reply."""
+    """Sets the keys PREFIX:0, PREFIX:1 ... to their numbers. It repeats a write after a lost connection, and records every error reply.
+    It reconnects often, so that the Service's endpoints and the password are tested all the time, too."""
 
-    def __init__(self, cluster, prefix="key"):
-        self.cluster, self.prefix = cluster, prefix
+    def __init__(self, cluster, prefix="key", writes_per_connection=25):
+        self.cluster, self.prefix, self.writes_per_connection = cluster, prefix, writes_per_connection
         self.times = []  # of the acknowledgements
         self.errors, self.lost_connections = [], 0
         self.stopping = threading.Event()
@@ -34,7 +33,7 @@ class Writer:
                 self.errors.append("%s %r" % (time.strftime("%T"), error))
 
     def write(self, client):
-        for _ in range(WRITES_PER_CONNECTION):
+        for _ in range(self.writes_per_connection):
             client.ok("SET", self.key(len(self.times)), len(self.times))
             self.times.append(time.time())
             if self.stopping.wait(0.04):

@@ -207,6 +207,27 @@ struct ReconcilerTests {
         #expect(pass() == .removeNode(3, number: 4, via: 0))
     }
 
+    @Test mutating func `a pod leaves the client Service before its node is removed`() {
+        observed.statefulSet?.replicas = 4
+        observed.pods[3] = observed.pods[2]
+        observed.pods[3]?.identity = identity("pod-3")
+        observed.nodes[3] = observed.nodes[2]
+        observed.cluster?.members.append(Member(name: "db-3", number: 4, replicas: 0))
+        observed.cluster?.members[3].isDrained = true
+        #expect(pass() == .setServing(3, false, uid: "pod-3"))
+        observed.pods[3]?.withdrawalTime = observed.now
+        observed.now += 4
+        #expect(pass() == nil)
+        observed.now += 1
+        #expect(pass() == .removeNode(3, number: 4, via: 0))
+    }
+
+    @Test mutating func `a withdrawn pod returns to the client Service unless it is being removed`()
+    {
+        observed.pods[2]?.withdrawalTime = 0
+        #expect(pass() == .setServing(2, true, uid: "pod-2"))
+    }
+
     @Test mutating func `conflicts on a pod that keeps changing delay no other action`() throws {
         observed.pods[2]?.bootstrap = nil
         observed.claims[0]?.clusterID = nil

@@ -20,7 +20,8 @@ extension World {
         case .setFinalizer(_, let identity): resource?.identity == identity
         case .annotatePod(let ordinal, _, _, let identity), .deletePod(let ordinal, let identity):
             slots[ordinal].pod?.object.identity == identity
-        case .evictPod(let ordinal, let uid): slots[ordinal].pod?.object.identity.uid == uid
+        case .evictPod(let ordinal, let uid), .setServing(let ordinal, _, let uid):
+            slots[ordinal].pod?.object.identity.uid == uid
         case .markClaim(let ordinal, _, let uid), .deleteClaim(let ordinal, let uid):
             slots[ordinal].volume?.object.identity.uid == uid
         case .growClaim(let ordinal, _, let identity):
@@ -68,6 +69,8 @@ extension World {
                 $0.object.bootstrap = bootstrap ?? $0.object.bootstrap
                 $0.object.topology = topology
             }
+        case .setServing(let ordinal, let isServing, _):
+            changePod(ordinal) { [now] in $0.object.withdrawalTime = isServing ? nil : now }
         case .evictPod(let ordinal, _):
             guard budgetAllowsEviction(of: ordinal) else {
                 meet(.evictionRefused)

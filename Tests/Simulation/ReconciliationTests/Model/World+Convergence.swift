@@ -37,7 +37,7 @@ extension World {
                 !member.isLeaving, slot.isInSync
             else { return "a node is no full member" }
             guard let pod = slot.pod?.object, pod.isReady, pod.revision == spec.podRevision,
-                pod.bootstrap == .join,
+                pod.bootstrap == .join, pod.withdrawalTime == nil,
                 pod.topology == pod.nodeTopology,
                 slot.pod?.owner == statefulSet?.object.identity.uid
             else { return "a pod differs" }
