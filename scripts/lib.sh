@@ -38,6 +38,10 @@ need() {
     [ -n "$missing" ] || return 0
     command -v apt-get >/dev/null 2>&1 || fail "please install$missing (no apt-get here)"
     say "installing$missing"
+    # apt-get fails if another one is running, and scripts/test installs from several jobs.
+    (flock 8 && install_packages $missing) 8<"$root/scripts/lib.sh" || fail "apt-get could not install$missing"
+}
+install_packages() {
     # Debian starts the redis service when it is installed; do not let it take port 6379.
     guard=
     if [ ! -e /usr/sbin/policy-rc.d ]; then
@@ -46,11 +50,12 @@ need() {
         as_root chmod +x /usr/sbin/policy-rc.d
     fi
     installed=0
-    { as_root apt-get update -qq &&
-        as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y $missing >/dev/null; } || installed=1
+    # An update takes seconds, and is needed only if the lists are missing or stale.
+    apt_install "$@" 2>/dev/null || { as_root apt-get update -qq && apt_install "$@"; } || installed=1
     [ -z "$guard" ] || as_root rm -f /usr/sbin/policy-rc.d
-    [ "$installed" = 0 ] || fail "apt-get could not install$missing"
+    return "$installed"
 }
+apt_install() { as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y "$@" >/dev/null; }
 
 need_to_build() {
     command -v swift >/dev/null 2>&1 || fail "no swift here: install Swift 6.3 from https://swift.org/install/linux"

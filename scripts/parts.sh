@@ -110,22 +110,39 @@ end_tests() {
 build() {
     [ -z "$is_built" ] || return 0
     is_built=1
+    beside install install install_tools
     case "$parts" in *" build "* | *" console "* | *" deployment "* | *" etcd "* | *" http "* | *" kubernetes "* | *" library "* | *" s3 "* | *" security "*)
-        beside nio build-nio build_nio --build-tests ;;
+        beside nio build-nio after install build_nio --build-tests ;;
     esac
     part build build_store
     [ ! -d .build/release ] || { link_beside skein-gateway && link_beside skein-s3 && link_beside skein-operator; }
-    beside tests build-tests build_store --build-tests
+    # The parts that need SwiftNIO come before those that need these tests.
+    beside tests build-tests after build-nio build_store --build-tests
+    await install
     # The lane must be taken before anything queues behind the build.
     sleep 1
-    case "$parts" in *" unit "*) beside tests unit after_nio store_tests --skip '^ProcessTests\.' --skip "$timed_tests" ;; esac
+    case "$parts" in *" unit "*) beside tests unit store_tests --skip '^ProcessTests\.' --skip "$timed_tests" ;; esac
 }
 
-# after_nio COMMAND...: leaves the idle time to that build first. Other parts wait for it, and leave gaps for the command afterwards.
-after_nio() {
-    case "$besides" in *build-nio*) await build-nio ;; esac
+# after NAME COMMAND...: leaves the idle time to NAME first, if `beside` has started that.
+after() {
+    case "$besides " in *" $1 "*) await "$1" ;; esac
+    shift
     "$@"
 }
+
+# install_tools: installs what the parts' tools need, which would otherwise delay each part.
+install_tools() {
+    for tool in $parts; do
+        case "$tool" in
+            deployment) install_tool deployment lint && install_tool deployment haproxy ;;
+            http) need promtool prometheus ;;
+            *) [ ! -f "Tests/Tools/$tool.sh" ] || install_tool "$tool" ;;
+        esac || return
+    done
+}
+# install_tool TOOL [OPTION...]: `prepare` without the programs. In a new shell, because `set -e` has no effect below `run`.
+install_tool() { sh -c '. scripts/lib.sh; need_programs() { :; }; prepare "$@"' "$root/scripts/test" "$@"; }
 
 # store_tests OPTION..., nio_tests OPTION...: run Swift tests as soon as they are built. Not through `swift test`, which takes
 # ten seconds to start, and runs only once at a time.
