@@ -19,6 +19,8 @@ MODULES = bed, chart, conduct, failures, features, interference, lifecycle, manu
 SHORT = ("lifecycle.killed_*", "conduct.own_upgrade", "recovery.point_in_time", "failures.emptied_volumes", "failures.bad_image", "conduct.idle",
          "manual.*", "features.ports_*", "validation.*")
 LONG = "lifecycle.*", "manual.*", "recovery.*", "features.*", "failures.*", "*"
+# These act on all namespaces, and so on the other trials' pods.
+ALONE = "conduct.all_namespaces", "lifecycle.drain"
 # Holds the directory of the environment that this process has entered.
 ENTERED = "SKEIN_KUBERNETES"
 # Holds the id, as seen from outside, of the process that has made the private namespaces.
@@ -33,7 +35,7 @@ def main():
 
     def run_trials(environment):
         return trials.main("kubernetes", __doc__, lambda *arguments: Site(*arguments, environment, options.long), jobs=4, parents=[parser],
-                           default=LONG if options.long else SHORT, alone=["conduct.all_namespaces"])
+                           default=LONG if options.long else SHORT, alone=ALONE)
 
     if {"-h", "--help", "--list"} & set(others):
         return run_trials(None)
