@@ -65,7 +65,8 @@ def run_trial(name, site):
         print("FAILED: %s; the logs are in %s\n%s" % (name, directory, traceback.format_exc()), flush=True)
         return False
     shutil.rmtree(directory)
-    print("✔ Test %s passed after %.1f s%s" % (name, time.monotonic() - started, ": " + note if note else ""), flush=True)
+    # With its newline in one write: scripts/test counts these lines, and other trials print at the same time.
+    print("✔ Test %s passed after %.1f s%s\n" % (name, time.monotonic() - started, ": " + note if note else ""), end="", flush=True)
     return True
 
 
