@@ -29,6 +29,25 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
     }
 
+    @Test func `waits that reach the leader together keep their order`() throws {
+        let cluster = try EngineCluster.formed()
+        let (leader, follower) = (try #require(cluster.leader()), cluster.follower())
+        let clients = try (0..<3).map { _ in try cluster.open(follower) }
+        cluster.hold(from: follower, to: leader)
+        for (number, client) in clients.enumerated() {
+            cluster.send("BLPOP k 0\r\n", client)
+            // Each turn is longer than the last, so each wait is older when it is sent.
+            cluster.now.boot = cluster.now.boot + .milliseconds(Int64(number))
+            cluster.step()
+        }
+        cluster.heal()
+        cluster.run(milliseconds: 50)
+        #expect(cluster.expect(":3\r\n", to: "RPUSH k 0 1 2\r\n", try cluster.open(leader)) == nil)
+        for (number, client) in clients.enumerated() {
+            #expect(cluster.expect(Self.popped("k", "\(number)"), to: "", client) == nil)
+        }
+    }
+
     @Test func `one push serves several clients, and leaves the rest`() throws {
         let cluster = try EngineCluster.formed()
         let clients = try (0..<3).map { try cluster.open($0) }

@@ -59,6 +59,8 @@ public struct BlockedClients: ~Copyable {
     private var news = Deque<(kind: WaiterNews, number: UInt64)>()
     /// Incremented whenever everything is retransmitted.
     private var epoch: UInt64 = 1
+    /// The newest wait that the leader was told of in this epoch, and the age that was reported for it.
+    private var newest: (since: Instant, age: Interval)?
     /// News awaiting confirmation, oldest first. Some entries may have been confirmed since.
     private var unconfirmed = Deque<(since: Instant, number: UInt64)>()
     /// Sorted by time. An application's clients mostly use the same timeout, so new deadlines usually go last.
@@ -231,6 +233,7 @@ public struct BlockedClients: ~Copyable {
     /// Queues all news for retransmission, because the leader has changed or may have missed some.
     mutating func restart() {
         epoch += 1
+        newest = nil
         news.removeAll()
         for number in numbers {
             news.append((.begins, number))
@@ -253,10 +256,24 @@ public struct BlockedClients: ~Copyable {
             }
             // The wait was over before the leader was told of it.
             guard let client = clients[number] else { continue }
-            WaiterNews.encodeBeginning(
-                of: number, waited: now - client.since, client.bytes.span, into: &output)
+            let age = reportAge(since: client.since, now: now)
+            WaiterNews.encodeBeginning(of: number, waited: age, client.bytes.span, into: &output)
         }
         return true
+    }
+
+    /// Returns the age to report for a wait: no more than was reported for an older one.
+    ///
+    /// The leader orders waits by their arrival time minus their age. Frames that were sent apart can arrive together,
+    /// and a greater age would then put the newer wait first.
+    private mutating func reportAge(since: Instant, now: Instant) -> Interval {
+        var age = now - since
+        if let newest {
+            guard since >= newest.since else { return age }
+            age = min(age, newest.age)
+        }
+        newest = (since, age)
+        return age
     }
 
     // MARK: Invariants
