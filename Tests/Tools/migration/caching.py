@@ -97,7 +97,14 @@ def protected_keys(site):
     same([count(client, "job:"), client("SELECT 1"), count(client, "cache:"), client("SELECT 0")], [500, "OK", 500, "OK"])
     client("GET nothing")
     wait(lambda: events("PING") and [b"__keyevent@0__:keymiss", b"nothing"] in [push[2:] for push in events.pushes], "keymiss")
-    same(len({push[3] for push in events.pushes if push[2] == b"__keyevent@0__:evicted"}), 8000 - count(client, "cache:"))
+
+    def evicted():
+        events("PING")
+        return {push[3] for push in events.pushes if push[2] == b"__keyevent@0__:evicted"}
+
+    # Eviction continues down to 95 % of the limit, so it may be in progress still.
+    written = {b"cache:%d" % number for number in range(8000)}
+    wait(lambda: evicted() == written - set(client("KEYS cache:*")), "exactly the evicted keys were announced")
     for port in skein.ports:
         site.client(port)("CONFIG", "SET", "maxmemory", LIMIT)
     errors = write(client, "job:more", 5000)
