@@ -61,8 +61,12 @@ def run_trial(name, site):
     try:
         with contextlib.ExitStack() as cleanup:
             note = TRIALS[name](site(directory, cleanup))
-    except (Exception, SystemExit):
-        print("FAILED: %s; the logs are in %s\n%s" % (name, directory, traceback.format_exc()), flush=True)
+    except (Exception, SystemExit) as error:
+        # The summary of scripts/test repeats only the first line, and that may be all that a CI service keeps.
+        places = ["%s:%d" % (os.path.basename(frame.filename), frame.lineno)
+                  for frame in traceback.extract_tb(error.__traceback__) if frame.filename != __file__]
+        print("FAILED: %s at %s: %.300r; the logs are in %s\n%s" % (
+            name, ", ".join(places[:3]), error, directory, traceback.format_exc()), flush=True)
         return False
     shutil.rmtree(directory)
     # With its newline in one write: scripts/test counts these lines, and other trials print at the same time.
