@@ -36,14 +36,14 @@ extension Inventory {
                 Annotation.zone: .string(topology.zone), Annotation.host: .string(topology.host),
             ]
             try await annotate(target(pods[ordinal], identity.uid), annotations)
-        case .setServing(let ordinal, let isServing, let uid):
+        case .setServing(let ordinal, let isServing, let identity):
             let metadata: JSON = [
                 "labels": [Manifests.servingLabel: .string("\(isServing)")],
                 "annotations": [
                     Annotation.withdrawn: isServing ? .null : JSON(time: currentTime())
                 ],
             ]
-            try await client.patch(target(pods[ordinal], uid), ["metadata": metadata])
+            try await client.patch(target(pods[ordinal], identity.uid), ["metadata": metadata])
         case .evictPod(let ordinal, let uid):
             try await client.evict(target(pods[ordinal], uid))
         case .deletePod(let ordinal, let identity):

@@ -19,7 +19,7 @@ public enum Action: Hashable, Sendable {
     /// Sets the annotations of `Pod.bootstrap`, unless nil, and of `Pod.topology`.
     case annotatePod(Int, Bootstrap?, Topology, Identity)
     /// Adds a pod to the client Service, or withdraws it: see `Pod.withdrawalTime`.
-    case setServing(Int, Bool, uid: String)
+    case setServing(Int, Bool, Identity)
     /// Uses the Eviction API, which respects the disruption budget.
     case evictPod(Int, uid: String)
     /// For a pod that is down, or while an unused pod exhausts the budget. It fails if the readiness has changed since.
@@ -61,6 +61,8 @@ extension Action {
         switch self {
         case .annotatePod(let ordinal, let bootstrap, let topology, let pod):
             .annotatePod(ordinal, bootstrap, topology, Identity(uid: pod.uid, version: ""))
+        case .setServing(let ordinal, let isServing, let pod):
+            .setServing(ordinal, isServing, Identity(uid: pod.uid, version: ""))
         case .deletePod(let ordinal, let pod):
             .deletePod(ordinal, Identity(uid: pod.uid, version: ""))
         default: self

@@ -122,12 +122,13 @@ extension Reconciler {
     /// probe fails only seconds later.
     private mutating func requireWithdrawal(of ordinal: Int) -> Bool {
         guard let pod = observed.pods[ordinal] else { return true }
-        guard let time = pod.withdrawalTime else {
-            propose(.setServing(ordinal, false, uid: pod.identity.uid))
+        // Without a time, somebody else has removed the label, possibly just now.
+        guard let time = pod.withdrawalTime, time != 0 else {
+            propose(.setServing(ordinal, false, pod.identity))
             return false
         }
-        // The time may come from the clock of another operator, which was ahead.
-        if abs(observed.now - time) >= Self.withdrawalSeconds { return true }
+        // The time is rounded down, and may come from the clock of another operator, which was ahead.
+        if abs(observed.now - time) > Self.withdrawalSeconds { return true }
         wait("ScalingDown", "waiting for the client Service to drop \(spec.podName(ordinal))")
         return false
     }
@@ -137,7 +138,7 @@ extension Reconciler {
         let firstRemoved = status.disruption.flatMap { $0.kind == .removal ? $0.ordinal : nil }
         for (ordinal, pod) in observed.pods.ascending
         where pod.withdrawalTime != nil && ordinal < firstRemoved ?? .max {
-            propose(.setServing(ordinal, true, uid: pod.identity.uid))
+            propose(.setServing(ordinal, true, pod.identity))
         }
     }
 

@@ -81,6 +81,11 @@ extension Reconciler {
                 return Note(
                     reason: "Starting", message: "waiting for the Service to have a ready pod")
             }
+            if !observed.pods.values.contains(where: { $0.isReady && $0.withdrawalTime == nil }) {
+                return Note(
+                    reason: "NoEndpoints",
+                    message: "no ready pod has the label skein.dev/serving=true")
+            }
             guard cluster?.standby?.state == "loading" else { return nil }
             return Note(reason: "StandbyLoading", message: "the standby is copying the archive")
         }

@@ -214,9 +214,12 @@ struct ReconcilerTests {
         observed.nodes[3] = observed.nodes[2]
         observed.cluster?.members.append(Member(name: "db-3", number: 4, replicas: 0))
         observed.cluster?.members[3].isDrained = true
-        #expect(pass() == .setServing(3, false, uid: "pod-3"))
+        #expect(pass() == .setServing(3, false, identity("pod-3")))
+        observed.now = 100
+        observed.pods[3]?.withdrawalTime = 0
+        #expect(pass() == .setServing(3, false, identity("pod-3")))
         observed.pods[3]?.withdrawalTime = observed.now
-        observed.now += 4
+        observed.now += 5
         #expect(pass() == nil)
         observed.now += 1
         #expect(pass() == .removeNode(3, number: 4, via: 0))
@@ -225,7 +228,26 @@ struct ReconcilerTests {
     @Test mutating func `a withdrawn pod returns to the client Service unless it is being removed`()
     {
         observed.pods[2]?.withdrawalTime = 0
-        #expect(pass() == .setServing(2, true, uid: "pod-2"))
+        #expect(pass() == .setServing(2, true, identity("pod-2")))
+    }
+
+    @Test mutating func `a cluster whose Service selects no pod is not available`() {
+        spec.paused = true
+        for ordinal in 0..<3 {
+            observed.pods[ordinal]?.withdrawalTime = 0
+            #expect(pass() == nil)
+            #expect(observed.status[.available]?.status == (ordinal < 2))
+        }
+    }
+
+    @Test mutating func `conflicts on a pod's label delay no other action`() throws {
+        observed.pods[2]?.withdrawalTime = 0
+        observed.claims[0]?.clusterID = nil
+        var retries = Retries()
+        retries.conflicted(try #require(reconcile(spec, observed).action), now: 0)
+        observed.failures = retries.failures
+        observed.pods[2]?.identity.version = "2"
+        #expect(pass() == .markClaim(0, clusterID: "id", uid: "claim-0"))
     }
 
     @Test mutating func `conflicts on a pod that keeps changing delay no other action`() throws {

@@ -18,10 +18,10 @@ extension World {
         case .applyStatefulSet(_, _, let identity): statefulSet?.object.identity == identity
         case .orphanStatefulSet(let identity): statefulSet?.object.identity == identity
         case .setFinalizer(_, let identity): resource?.identity == identity
-        case .annotatePod(let ordinal, _, _, let identity), .deletePod(let ordinal, let identity):
+        case .annotatePod(let ordinal, _, _, let identity), .deletePod(let ordinal, let identity),
+            .setServing(let ordinal, _, let identity):
             slots[ordinal].pod?.object.identity == identity
-        case .evictPod(let ordinal, let uid), .setServing(let ordinal, _, let uid):
-            slots[ordinal].pod?.object.identity.uid == uid
+        case .evictPod(let ordinal, let uid): slots[ordinal].pod?.object.identity.uid == uid
         case .markClaim(let ordinal, _, let uid), .deleteClaim(let ordinal, let uid):
             slots[ordinal].volume?.object.identity.uid == uid
         case .growClaim(let ordinal, _, let identity):
