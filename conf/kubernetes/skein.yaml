@@ -79,6 +79,7 @@ spec:
   selector:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
+    skein.dev/serving: "true"
   ports:
     - name: resp
       port: 6379
@@ -133,6 +134,8 @@ spec:
         app.kubernetes.io/name: skein
         app.kubernetes.io/instance: skein
         app.kubernetes.io/version: "0.1.0"
+        # Set to false on a pod before its node is removed, which takes it out of the clients' Service.
+        skein.dev/serving: "true"
       annotations:
         # Restarts the nodes when their configuration changes.
         checksum/config: 3a775a37b3ab3b4076c8b1b5c592491dcad096bb714d8a44add0290580c765c8

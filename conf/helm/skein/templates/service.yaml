@@ -13,6 +13,7 @@ spec:
   type: {{ .Values.service.type }}
   selector:
     {{- include "skein.selectorLabels" . | nindent 4 }}
+    skein.dev/serving: "true"
   ports:
     - name: resp
       port: {{ .Values.service.port }}

@@ -19,6 +19,8 @@ spec:
     metadata:
       labels:
         {{- include "skein.labels" . | nindent 8 }}
+        # Set to false on a pod before its node is removed, which takes it out of the clients' Service.
+        skein.dev/serving: "true"
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
