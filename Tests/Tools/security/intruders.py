@@ -162,6 +162,10 @@ def fuzzing_all_ports(site):
                 data[at:at + rng.choice([0, 1, 1, 1, 9, 1 << 20])] = rng.randbytes(rng.choice([0, 1, 1, 2, 2000]))
             count += 1
             try:
+                # Memory grows with the number of connections. Without this round trip, a node that gets no processor
+                # for a second finds a thousand more in its backlog.
+                if count % 20 == 0:
+                    Client(node.port)("PING")
                 client = Client(port, tls=tls)
                 client.socket.settimeout(0.05)
                 client.send(data)
