@@ -283,6 +283,7 @@ public struct Clients: ~Copyable {
             let session = sessions.flushing[at]
             guard let index = sessions.index(of: session) else { continue }
             sessions[index].lists.isFlushing = false
+            if sessions[index].flow.isDiscarding { sessions[index].discardOutput() }
             if !sessions[index].output.isEmpty { outbox.sessionsToFlush.append(session) }
             if sessions[index].isClosing { outbox.sessionsToClose.append(session) }
         }

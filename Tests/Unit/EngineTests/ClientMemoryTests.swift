@@ -94,6 +94,26 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a client gets no reply after those that were discarded`(isKilled: Bool) throws {
+        var configuration = Configuration()
+        configuration.clientOutputBufferLimit.normal = .init(
+            hardBytes: 1000, softBytes: 0, softSeconds: 0)
+        let node = try SingleNode(configuration)
+        let (client, other) = (try node.open(), try node.open())
+        node.send("PING\r\nINCR n\r\n", client)
+        node.endTurn()
+        // Within one turn, the reply to PING is discarded, and the reply to INCR arrives.
+        if isKilled {
+            node.send("CLIENT KILL TYPE normal\r\n", other)
+        } else {
+            node.engine.outputQueued(1001, for: client, now: node.now)
+        }
+        node.makeDurable()
+        #expect(node.output(client) == "")
+        #expect(node.ask("GET n\r\n", other).hasSuffix("$1\r\n1\r\n"))
+    }
+
     @Test func `the client that uses most memory is closed first`() throws {
         let cluster = try cluster(clients: 6 << 20)
         let leader = try #require(cluster.leader())

@@ -232,7 +232,7 @@ extension Clients {
     /// Closes a connection. A client that kills itself still gets the reply; others get nothing
     /// more.
     private mutating func cutOff(_ victim: Int, by index: Int) {
-        if victim != index { sessions[victim].output.removeAll(keepingCapacityUpTo: 0) }
+        if victim != index { sessions[victim].discardOutput() }
         sessions.closeAfterFlush(victim)
     }
 }

@@ -40,7 +40,7 @@ extension Dispatcher {
             .warning,
             "client-closed addr=\(session.info.address) reason=\"HTTP: perhaps an attack through a browser\""
         )
-        session.output.removeAll(keepingCapacityUpTo: 0)
+        session.discardOutput()
         session.isClosing = true
         return .done
     }

@@ -35,6 +35,12 @@ extension Session {
         return bytes + (pipeline.gather?.byteCount ?? 0)
     }
 
+    /// Discards the output of a session that is about to close. `Clients.flush` discards the replies that arrive later.
+    mutating func discardOutput() {
+        output.removeAll(keepingCapacityUpTo: 0)
+        flow.isDiscarding = true
+    }
+
     /// The parser's index of a request's arguments is negligible up to this many.
     private static let freeArguments = 64
 }
@@ -76,7 +82,7 @@ extension Dispatcher {
                 ? .connectionsRejected
                 : reason == .clientMemory ? .clientsEvicted : .outputLimitDisconnections)
         session.isClosing = true
-        session.output.removeAll(keepingCapacityUpTo: 0)
+        session.discardOutput()
         session.endTransaction()
         context.clientMemory.account(&session)
         dropped.append(session.id)

@@ -11,6 +11,8 @@ struct OutputFlow {
     var allowance = EngineLimits.heldOutputBytesMax
     /// Whether the client has read any output since the session was held or last checked.
     var hasRead = false
+    /// Replies were discarded, so later ones must be, too: the client would match them with the wrong commands.
+    var isDiscarding = false
     /// The bytes that this session contributes to `ClientMemory`.
     var countedBytes = 0
     /// When the unsent output exceeded the soft limit.
