@@ -138,7 +138,8 @@ extension Clients {
         return index
     }
 
-    /// Enforces `client-query-buffer-limit` on the input that could not be executed.
+    /// Enforces `client-query-buffer-limit` and `maxmemory-clients` on the input that could not be executed. Call it after
+    /// each read: a single turn may read from every connection, including those that will be closed at its end.
     public mutating func boundInput(_ index: Int, _ context: inout NodeContext) {
         let held = sessions[index].input.bytes.count
         if held > context.configuration.clientQueryBufferLimit {
@@ -147,10 +148,14 @@ extension Clients {
                 .warning,
                 "client-closed addr=\(sessions[index].info.address) reason=\"query buffer limit\" bytes=\(held)"
             )
-            sessions[index].isClosing = true
-            sessions[index].input.bytes.removeAll(keepingCapacityUpTo: 0)
-            sessions[index].input.cursor = 0
-            sessions.markFlushing(index)
+            sessions.closeAfterFlush(index)
+            context.clientMemory.account(&sessions[index])
+        }
+        if sessions[index].isClosing {
+            sessions[index].discardInput()
+        } else if sessions[index].flow.countedBytes > 0, !sessions[index].info.noEvict {
+            // Otherwise there may be nobody to evict, and every read would search all sessions.
+            boundClientMemory(&context)
         }
     }
 
@@ -339,6 +344,7 @@ extension Clients {
             }
             guard let largest else { return }
             dispatcher.drop(&sessions[largest], reason: .clientMemory, &context)
+            sessions[largest].discardInput()
         }
     }
 

@@ -1,6 +1,8 @@
 """Whatever a connection holds counts against maxmemory-clients."""
 
-from ..nodes import resident
+import signal
+
+from ..nodes import peak_resident, resident
 from ..resp import encoded, info
 from .support import GONE, same, trial
 
@@ -17,6 +19,15 @@ HOLDINGS = {
     "patterns": (encoded("PSUBSCRIBE", "[a]" * 9000), 1),
     "last blocking command": (encoded("BLPOP", *["k"] * 6000, 0.001), 1),
     "arguments of an unfinished command": (encoded("PING") + b"*20001\r\n" + b"$0\r\n\r\n" * 20000, 1),
+}
+UNFINISHED = b"*9\r\n" + b"$16000\r\n%s\r\n" % (b"x" * 16000) * 8
+# What each client of a burst sends, and its login.
+BURSTS = {
+    "no login": (UNFINISHED, []),
+    "protocol error": (b"*x\r\n" + UNFINISHED, []),
+    "QUIT": (b"QUIT\r\n" + UNFINISHED, []),
+    "long arguments": (UNFINISHED, ["secret"]),
+    "many arguments": (b"*20001\r\n" + b"$0\r\n\r\n" * 20000, ["secret"]),
 }
 
 
@@ -63,3 +74,26 @@ def one_byte_keeps_no_buffer(site):
     growth = (resident(node.process.pid) - before) >> 20
     assert growth < 30, "%d MB more" % growth
     return "%d MB more" % growth
+
+
+@trial
+def burst_within_one_turn(site):
+    """After a stall, one turn reads from all connections. The limits must hold before its end, when they are closed."""
+    growth = {}
+    for number, (name, (request, login)) in enumerate(BURSTS.items()):
+        node = site.node("n%d" % number, "requirepass secret", "auth-timeout 600", "maxmemory-clients 10mb").start().ready()
+        node.client("secret").ok("SET", "once there is", "a leader")
+        clients = [node.client(*login) for _ in range(600)]
+        clients[-1]("PING")  # all have been accepted
+        before = peak_resident(node.process.pid)
+        node.process.send_signal(signal.SIGSTOP)
+        sent = sum(client.socket.send(request) for client in clients)
+        node.process.send_signal(signal.SIGCONT)
+        assert sent > 40 << 20, "the kernel buffered only %d bytes" % sent
+        node.client("secret").ok("SET", "a round trip", "through the log")
+        growth[name] = (peak_resident(node.process.pid) - before) >> 20
+        node.kill()
+        for client in clients:
+            client.close()
+    assert max(growth.values()) < 40, "MB more: %s" % growth
+    return "MB more: %s" % growth

@@ -35,6 +35,15 @@ extension Session {
         return bytes + (pipeline.gather?.byteCount ?? 0)
     }
 
+    /// Frees the input of a closing session, which is never executed and counts against no limit.
+    mutating func discardInput() {
+        invariant(isClosing, "input of an open session is discarded")
+        input.bytes.removeAll(keepingCapacityUpTo: 0)
+        input.cursor = 0
+        input.parser = RequestParser()
+        input.isParsed = false
+    }
+
     /// Discards the output of a session that is about to close. `Clients.flush` discards the replies that arrive later.
     mutating func discardOutput() {
         output.removeAll(keepingCapacityUpTo: 0)
