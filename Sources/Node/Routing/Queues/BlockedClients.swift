@@ -265,7 +265,8 @@ public struct BlockedClients: ~Copyable {
     /// Returns the age to report for a wait: no more than was reported for an older one.
     ///
     /// The leader orders waits by their arrival time minus their age. Frames that were sent apart can arrive together,
-    /// and a greater age would then put the newer wait first.
+    /// and a greater age would then put the newer wait first. A wait that is older than the newest one reported, as after
+    /// a move between groups, keeps its true age.
     private mutating func reportAge(since: Instant, now: Instant) -> Interval {
         var age = now - since
         if let newest {
