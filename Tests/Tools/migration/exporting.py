@@ -14,15 +14,12 @@ from .support import (KINDS, Client, Error, Load, build, contents, edits, export
 
 def memory_growth(pids, action):
     """Runs `action`, and returns by how many bytes the resident memory of a process rose at most."""
-    def peak(pid):
-        with open("/proc/%d/status" % pid) as file:
-            return next(int(line.split()[1]) << 10 for line in file if line.startswith("VmHWM"))
     for pid in pids:
         with open("/proc/%d/clear_refs" % pid, "w") as file:
             file.write("5")
-    before = [peak(pid) for pid in pids]
+    before = [nodes.peak_resident(pid) for pid in pids]
     action()
-    return max(peak(pid) - old for pid, old in zip(pids, before))
+    return max(nodes.peak_resident(pid) - old for pid, old in zip(pids, before))
 
 
 def export_large_value(site, skein, reference, kind, count, size):
