@@ -84,8 +84,12 @@ def whole_life(site, engine):
     run(TOOL, "export", site.path("export.rdb"), "-p", cluster.base)
     run(TOOL, "backup", site.path("backups"), "-p", cluster.base)
     same(number(client, "cold_cached_bytes"), 0, "values were warmed")
-    verify(client)
+    for key in range(0, COUNT, 50):
+        verify(client, [key])
     same(number(client, "storage_blocking_loads"), 0)
+    verify(client)
+    # In a pipeline, a value can go to disk while its read waits behind others.
+    assert number(client, "storage_blocking_loads") < COUNT // 20, client.info("storage")
     node, = json.loads(run(TOOL, "status", "-o", "json", "-p", cluster.base))["nodes"]
     assert node["storage"]["misses"] > COUNT // 2 and node["storage"]["load_p99"] > 0, node
     assert engine in run(TOOL, "status", "-p", cluster.base)

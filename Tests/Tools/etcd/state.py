@@ -105,6 +105,23 @@ def encrypted_and_larger_than_memory(site):
         assert int(info(node.port, "storage")["cold_bytes"]) > limit
         return tenant
 
+    def verify_loads(node):
+        """Reads all pairs and events. Returns False if values went to disk meanwhile: a read that has already waited for
+        others loads those itself. Otherwise no load may have blocked."""
+        before = info(node.port, "storage")
+        tenant = verify(node)
+        position, values = [2, 0], []
+        while len(values) < count:
+            _, _, *position, _, events = tenant.ok("WAIT", *position, "", 1000)
+            values += [pair[1] for pair, _ in events]
+        same(values, [value(number) for number in range(count)])
+        after = info(node.port, "storage")
+        if before["storage_buffer_bytes"] != "0" or before["storage_spills"] != after["storage_spills"]:
+            return False
+        same(after["storage_blocking_loads"], before["storage_blocking_loads"], "blocking loads")
+        assert int(after["storage_loads"]) - int(before["storage_loads"]) > count, (before, after)
+        return True
+
     for engine in "rocksdb", "sqlite":
         lines = "storage-engine " + engine, "maxmemory %d" % limit, "encryption-key-file " + key, "auto-split no", "wal-max-size 64mb"
         node, = start(site, 1, *lines)
@@ -116,13 +133,8 @@ def encrypted_and_larger_than_memory(site):
         verify(node)
         node.kill()
         same([path for path, content in files(node.dir).items() if MARKER in content], [], "plaintext")
-        tenant = verify(node.start().ready())
-        position, values = [2, 0], []
-        while len(values) < count:
-            _, _, *position, _, events = tenant.ok("WAIT", *position, "", 1000)
-            values += [pair[1] for pair, _ in events]
-        same(values, [value(number) for number in range(count)])
-        same(info(node.port, "storage")["storage_blocking_loads"], "0")
+        node.start().ready()
+        wait(lambda: verify_loads(node), "spilling has ended", 60)
 
         run(TOOL, "backup", site.path(engine), "-p", node.port, "--encryption-key-file", key)
         node.kill()
