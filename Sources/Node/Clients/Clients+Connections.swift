@@ -74,6 +74,24 @@ extension Clients {
         sessions.remove(session)
     }
 
+    /// Ends the waits of the blocked clients whose connections close at the end of this turn. Call it before the turn's
+    /// writes are routed, or the elements that they push would be popped for these clients, and lost.
+    public mutating func abandonWaitsOfClosing(_ router: inout Router) {
+        for at in sessions.flushing.indices { abandonWaitIfClosing(sessions.flushing[at], &router) }
+        for at in dispatcher.dropped.indices {
+            abandonWaitIfClosing(dispatcher.dropped[at], &router)
+        }
+    }
+
+    private mutating func abandonWaitIfClosing(_ session: SessionID, _ router: inout Router) {
+        guard let index = sessions.index(of: session), sessions[index].isClosing,
+            let (group, number) = sessions[index].pipeline.waiter
+        else { return }
+        router.routes[group].blocked.abandon(number)
+        // The session must forget the group, which may be removed before the host closes the connection.
+        sessions[index].pipeline.wait = .replies
+    }
+
     /// Free space at the end of the session's input for the host to read into. The host then calls `Engine.received`.
     @unsafe
     public mutating func inputTail(of session: SessionID, minimum: Int)

@@ -27,6 +27,7 @@ extension Engine {
         clients.endLeaseReads(leasesHold: leasesHold, &context)
         clients.confirmSubscriptions(&context)
         runReady(mayRead: false)
+        clients.abandonWaitsOfClosing(&router)
         if router.isCoordinatorDue {
             groups.replicas.withReads { clients.runCoordinator(&router, &$0, &context) }
         }

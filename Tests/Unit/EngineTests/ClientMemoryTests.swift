@@ -114,6 +114,27 @@ import Testing
         #expect(node.ask("GET n\r\n", other).hasSuffix("$1\r\n1\r\n"))
     }
 
+    @Test(arguments: ["killed", "half-closed", "dropped"])
+    func `a client that is being closed pops no element`(cause: String) throws {
+        var configuration = Configuration()
+        configuration.clientOutputBufferLimit.normal = .init(
+            hardBytes: 1000, softBytes: 0, softSeconds: 0)
+        let node = try SingleNode(configuration)
+        let (worker, other) = (try node.open(), try node.open())
+        #expect(node.ask("BLPOP jobs 0\r\n", worker) == "")
+        switch cause {
+        case "killed": node.send("CLIENT KILL TYPE normal\r\n", other)
+        case "half-closed": node.engine.inputEnded(worker, now: node.now)
+        default: node.engine.outputQueued(1001, for: worker, now: node.now)
+        }
+        node.send("RPUSH jobs job\r\n", other)
+        node.endTurn()
+        node.engine.close(worker)
+        node.makeDurable()
+        #expect(node.output(other).hasSuffix(":1\r\n"))
+        #expect(node.ask("LLEN jobs\r\n", other) == ":1\r\n")
+    }
+
     @Test func `the client that uses most memory is closed first`() throws {
         let cluster = try cluster(clients: 6 << 20)
         let leader = try #require(cluster.leader())
