@@ -21,8 +21,8 @@ public enum ReplicationLimits {
     /// Input bytes that earn another `applyBytesPerTurn`: a turn may apply half as much as it
     /// receives.
     public static let applyInputStep = 48 << 10
-    /// Bytes that a reply may always take, however much clients hold: nobody is disconnected for
-    /// a small reply.
+    /// Bytes that a reply may take however much clients hold: nobody is disconnected for a small
+    /// reply. While an entry is applied, only `keptReplyBytesMax` is guaranteed.
     public static let replyLimitMin = 1 << 20
     /// Committed entries that a replica may still have to apply while clients' reads are placed
     /// among writes. On a replica that lags more, reads wait for the writes before them instead.

@@ -52,6 +52,7 @@ extension Clients {
                 context.hasMoreWork = true
             }
             sessions[index].isClosing = true
+            sessions[index].flow.isDiscarding = true
             if sessions[index].tracking != nil {
                 dispatcher.consumers.tracker.end(&sessions[index].tracking, isLost: true)
                 context.hasMoreWork = true
@@ -156,8 +157,7 @@ extension Clients {
         return index
     }
 
-    /// Enforces `client-query-buffer-limit` and `maxmemory-clients` on the input that could not be executed. Call it after
-    /// each read: a single turn may read from every connection, including those that will be closed at its end.
+    /// Enforces `client-query-buffer-limit` and `maxmemory-clients` on the input that could not be executed.
     public mutating func boundInput(_ index: Int, _ context: inout NodeContext) {
         let held = sessions[index].input.bytes.count
         if held > context.configuration.clientQueryBufferLimit {
@@ -169,10 +169,16 @@ extension Clients {
             sessions.closeAfterFlush(index)
             context.clientMemory.account(&sessions[index])
         }
-        if sessions[index].isClosing {
-            sessions[index].discardInput()
-        } else if sessions[index].flow.countedBytes > 0, !sessions[index].info.noEvict {
-            // Otherwise there may be nobody to evict, and every read would search all sessions.
+        boundMemory(after: index, &context)
+    }
+
+    /// Enforces `maxmemory-clients` after a session's input or output has grown. The end of the turn would be too late: a
+    /// single turn may read from and reply to every connection. No session may be executing.
+    public mutating func boundMemory(after index: Int, _ context: inout NodeContext) {
+        if sessions[index].isClosing { sessions[index].discardInput() }
+        if sessions[index].flow.isDiscarding { sessions[index].discardOutput() }
+        if sessions[index].flow.countedBytes > 0, !sessions[index].info.noEvict {
+            // Otherwise there may be nobody to evict, and every call would search all sessions.
             boundClientMemory(&context)
         }
     }
@@ -353,7 +359,7 @@ extension Clients {
         while context.clientMemory.isOverLimit {
             var largest: Int?
             for index in sessions.openIndices
-            where !sessions[index].isClosing && !sessions[index].info.noEvict
+            where !sessions[index].flow.isDiscarding && !sessions[index].info.noEvict
                 && sessions[index].flow.countedBytes > largest.map({
                     sessions[$0].flow.countedBytes
                 }) ?? 0
@@ -361,8 +367,14 @@ extension Clients {
                 largest = index
             }
             guard let largest else { return }
-            dispatcher.drop(&sessions[largest], reason: .clientMemory, &context)
+            // A closing session may still be counted with its input. That goes first, and may be enough.
+            if !sessions[largest].isClosing
+                || sessions[largest].flow.countedBytes <= sessions[largest].unsentBytes
+            {
+                dispatcher.drop(&sessions[largest], reason: .clientMemory, &context)
+            }
             sessions[largest].discardInput()
+            context.clientMemory.account(&sessions[largest])
         }
     }
 

@@ -116,6 +116,7 @@ extension Engine {
                 else { continue }
                 finishTransaction(index)
                 run(index, mayRead: mayRead)
+                clients.boundMemory(after: index, &context)
             }
             ready.removeAll(keepingCapacity: true)
             swap(&ready, &spareReady)

@@ -29,6 +29,7 @@ extension Groups {
         replicas[group].track(context.usageTracking)
         let hasApplied = replicas[group].applyCommitted(
             &applyAllowance, as: context.origin, replyLimit: context.replyLimit,
+            replyBudget: context.clientMemory.replyLimit,
             readBytesMax: context.limits.applyReadBytes)
         if replicas[group].isReader { replicas[group].updateReaderPhase() }
         if let splitChild = replicas[group].takeSplitChild() {

@@ -28,6 +28,10 @@ BURSTS = {
     "QUIT": (b"QUIT\r\n" + UNFINISHED, []),
     "long arguments": (UNFINISHED, ["secret"]),
     "many arguments": (b"*20001\r\n" + b"$0\r\n\r\n" * 20000, ["secret"]),
+    "replies after a write": (b"SET k 1\r\nGET long\r\n", ["secret"]),
+    "replies from the log": (b"SET k 1\r\nGET long\r\nSET k 2\r\n", ["secret"]),
+    "replies after a lease read": (b"GET k\r\nCOMMAND\r\n", ["secret"]),
+    "replies before QUIT": (b"COMMAND\r\nQUIT\r\n", ["secret"]),
 }
 
 
@@ -82,14 +86,14 @@ def burst_within_one_turn(site):
     growth = {}
     for number, (name, (request, login)) in enumerate(BURSTS.items()):
         node = site.node("n%d" % number, "requirepass secret", "auth-timeout 600", "maxmemory-clients 10mb").start().ready()
-        node.client("secret").ok("SET", "once there is", "a leader")
+        node.client("secret").ok("SET", "long", "x" * 300_000)
         clients = [node.client(*login) for _ in range(600)]
         clients[-1]("PING")  # all have been accepted
         before = peak_resident(node.process.pid)
         node.process.send_signal(signal.SIGSTOP)
         sent = sum(client.socket.send(request) for client in clients)
         node.process.send_signal(signal.SIGCONT)
-        assert sent > 40 << 20, "the kernel buffered only %d bytes" % sent
+        assert sent > len(clients) * len(request) // 2, "the kernel buffered only %d bytes" % sent
         node.client("secret").ok("SET", "a round trip", "through the log")
         growth[name] = (peak_resident(node.process.pid) - before) >> 20
         node.kill()

@@ -175,8 +175,11 @@ extension ReplicatedState {
             context.clock = context.keyspace.logTime
             seed &+= 1
             context.random = SeededGenerator(seed: seed)
-            context.reply.limitReply(
-                to: max(ReplicationLimits.replyLimitMin, delivery.replyLimit - start))
+            // Unlike other reads, these cannot wait until the replies before them are delivered.
+            let least =
+                start > max(delivery.replyBudget, ReplicationLimits.replyBytesAtOnce)
+                ? ReplicationLimits.keptReplyBytesMax : ReplicationLimits.replyLimitMin
+            context.reply.limitReply(to: max(least, delivery.replyLimit - start))
             if returned.contains(read.previous, of: delivery.here) {
                 delivery.placed.copy(position, into: &context.reply.bytes)
                 servePlaced(position, .returned, from: start, &delivery)

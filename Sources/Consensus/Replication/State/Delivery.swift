@@ -12,6 +12,8 @@ struct Delivery: ~Copyable {
     var voters: [UInt16]?
     /// The longest reply, in bytes, that this node may give to a client, or to a peer for its client.
     var replyLimit = 0
+    /// Bytes that this node has left for all undelivered replies together.
+    var replyBudget = 0
     /// Replies to deliver. Their bytes are in the state's `context.reply.bytes`.
     var replies: [CommandReply] = []
     /// Waiters that were served, for the leader.

@@ -72,7 +72,9 @@ extension ByteBuffer {
 extension ClientMemory {
     /// Updates the total with the session's current memory usage.
     mutating func account(_ session: inout Session) {
-        let held = session.isClosing ? 0 : session.heldBytes
+        let held =
+            session.flow.isDiscarding
+            ? 0 : session.isClosing ? session.unsentBytes : session.heldBytes
         update(from: session.flow.countedBytes, to: held)
         session.flow.countedBytes = held
     }
@@ -81,7 +83,8 @@ extension ClientMemory {
 extension Dispatcher {
     /// Closes a connection immediately, discarding its output and open transaction. In-flight commands continue.
     mutating func drop(_ session: inout Session, reason: DropReason, _ context: inout NodeContext) {
-        guard !session.isClosing else { return }
+        // The output of a closing session still counts, so eviction must be able to free it.
+        guard !session.isClosing || reason == .clientMemory else { return }
         context.log(
             reason == .noLogin ? .verbose : .warning,
             "client-closed addr=\(session.info.address) reason=\"\(reason.rawValue)\" bytes=\(session.heldBytes) all-clients=\(context.clientMemory.bytes)"
