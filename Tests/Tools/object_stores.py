@@ -187,6 +187,7 @@ class MinIO:
 
     def forward(self, request):
         with contextlib.closing(http.client.HTTPConnection(self.host, timeout=120)) as connection:
+            connection.connect()
             # MinIO may reply and hang up before it has read the body.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
                 connection.request(request.method, request.path, request.body or None, request.headers)

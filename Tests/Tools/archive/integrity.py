@@ -12,7 +12,7 @@ import time
 from .. import nodes
 from ..trials import TOOL, same, trial, wait
 from .load import Load, add_other_state, check_other_state, regroup
-from .support import archiver_host, children, destroy, helpers, time_of, wait_until_archived
+from .support import archiver_host, children, destroy, helpers, settled_names, time_of, wait_until_archived
 
 
 def new_key(site):
@@ -41,8 +41,7 @@ def damage_objects(site, *directives):
     wait(lambda: load.run_for(0.3) or len(site.listing()["backups"]) > 1, "there is a second base backup")
     load.finish()
     # The archiver must not end between a manifest and `head`, which is all that shows the loss of the last manifest.
-    wait_until_archived(cluster)
-    time.sleep(1)
+    settled_names(site, cluster)
     destroy(cluster)
     objects = {name: site.storage.read(name) for name in site.listing()["objects"]}
     last_of_each_kind = {name.split("/")[0]: name for name in objects}

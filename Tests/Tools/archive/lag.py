@@ -9,7 +9,7 @@ import time
 from ..object_stores import Directory
 from ..trials import same, trial, wait
 from .load import Load, overrun_the_log
-from .support import destroy, time_of, wait_until_archived
+from .support import destroy, settled_names, time_of, wait_until_archived
 
 WAL_MEGABYTES = 16
 
@@ -65,15 +65,6 @@ def reach_of_manifests(site, names):
         copy.write(name, site.storage.read(name))
         for span in site.report("archive", "list", copy.url)["ranges"]:
             yield name, time_of(span["to"])
-
-
-def settled_names(site, cluster):
-    def look():
-        wait_until_archived(cluster)
-        before = site.storage.names()
-        time.sleep(3)
-        return before == site.storage.names() and set(before)
-    return wait(look, "the archiver has come to rest")
 
 
 def megabytes_in(directory):

@@ -141,11 +141,20 @@ def regroup(cluster, command, meanwhile=lambda: None):
     def begin():
         groups = sorted(cluster.groups(), key=lambda group: int(group["first-slot"]))
         chosen = random.choice(list(itertools.pairwise(groups)))[:2 if command == "SKEIN.MERGE" else 1]
-        return not is_error(call(cluster.port, command, *[group["number"] for group in chosen]))
+        numbers = [group["number"] for group in chosen]
+        reply = call(cluster.port, command, *numbers)
+        return not is_error(reply) and (numbers if command == "SKEIN.MERGE" else [*numbers, reply[1:]])
+
+    def has_taken_effect():
+        if len(cluster.groups()) != count:
+            return True
+        # A leader change loses the request. With these arguments it cannot take effect twice.
+        call(cluster.port, command, *arguments)
+        time.sleep(0.1)
     count = len(cluster.groups())
-    wait(begin, command + " is accepted", 60)
+    arguments = wait(begin, command + " is accepted", 60)
     meanwhile()
-    wait(lambda: len(cluster.groups()) != count, command + " has taken effect", 60)
+    wait(has_taken_effect, command + " has taken effect", 60)
 
 
 def overrun_the_log(client, megabytes, between=lambda: None):

@@ -163,3 +163,12 @@ def destroy(cluster):
         node.process.wait()
         shutil.rmtree(node.dir)
     return moment
+
+
+def settled_names(site, cluster):
+    def look():
+        wait_until_archived(cluster)
+        before = site.storage.names()
+        time.sleep(3)
+        return before == site.storage.names() and set(before)
+    return wait(look, "the archiver has come to rest")

@@ -33,7 +33,8 @@ def limit(site, ports, size):
 
 
 def start(site, count, *directives):
-    cluster = site.skein(count, "auto-split no", "election-timeout 2000", *directives)
+    # A COPY of 22 MB between groups takes seconds on a busy machine.
+    cluster = site.skein(count, "auto-split no", "election-timeout 2000", "request-timeout 20000", *directives)
     client = site.client(cluster.nodes()[-1][1])
     same({*client.many([["SET", key, 1] for key in KEYS])}, {"OK"})
     return cluster, client

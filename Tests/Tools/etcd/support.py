@@ -158,8 +158,9 @@ def fail_over(members):
 def split(node, *login):
     """Splits the only group, so that the tenant `default` moves to the new one."""
     client = node.client(*login)
-    reply = client("SKEIN.SPLIT", 1, binascii.crc_hqx(b"default", 0) % 16384 // 128 * 128)
-    wait(lambda: len(client("SKEIN.GROUPS")[1]) == 2, "the group is split after %r" % reply, 60)
+    slot = binascii.crc_hqx(b"default", 0) % 16384 // 128 * 128
+    # Repeated, because a leader change loses the request.
+    wait(lambda: client("SKEIN.SPLIT", 1, slot) and len(client("SKEIN.GROUPS")[1]) == 2, "the group is split", 60)
 
 
 def background(function, *arguments, **fields):

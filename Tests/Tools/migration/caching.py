@@ -203,10 +203,11 @@ def tracking_in_transactions(site):
         change("before", "a")
         invalidated(reader, b"a")
 
-        send("CLIENT TRACKING OFF, CLIENT TRACKING ON BCAST PREFIX b PREFIX a PREFIX c")
-        writer("MSET b{t}1 1 a{t}1 1 b{t}2 1 d{t} 1")
+        # New prefixes, because the reader's node may not have applied the last changes yet.
+        send("CLIENT TRACKING OFF, CLIENT TRACKING ON BCAST PREFIX y PREFIX x PREFIX z")
+        writer("MSET y{t}1 1 x{t}1 1 y{t}2 1 d{t} 1")
         wait(lambda: reader("PING") and reader.pushes, "the invalidations have come")
-        same([sorted(push[1]) for push in reader.pushes], [[b"a{t}1"], [b"b{t}1", b"b{t}2"]])
+        same([sorted(push[1]) for push in reader.pushes], [[b"x{t}1"], [b"y{t}1", b"y{t}2"]])
 
 
 @trial

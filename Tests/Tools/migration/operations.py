@@ -68,7 +68,7 @@ def pause_save_and_stop(site):
 
     same(admin("SAVE"), "OK")
     same(admin.info("persistence")["rdb_bgsave_in_progress"], "0")
-    assert any("snapshot" in line and line.startswith("n%d " % leader) for line in skein.log())
+    wait(lambda: any("snapshot" in line and line.startswith("n%d " % leader) for line in skein.log()), "the snapshot is logged")
     same(admin("FAILOVER"), "OK")
     wait(lambda: skein.leader() not in (None, leader), "another node leads")
     same(admin.connection.raw(encoded("SHUTDOWN"), quiet=10), b" [closed]")

@@ -40,11 +40,22 @@ def backup_that_a_merge_overtakes(site):
     fill(cluster, 2)
     load, backups = Load(site.cleanup, cluster), site.path("backups")
     wait(lambda: len(load.transfers) > 20, "there are transfers")
-    backup = site.tool("backup", backups, "-p", cluster.port)
-    # Without a pause, since the other groups follow within milliseconds.
-    while not glob.glob(backups + "/unfinished-*/g1-*.snap"):
-        assert backup.process.poll() is None, backup.output()
-    backup.process.send_signal(signal.SIGSTOP)
+
+    def has_fetched(group):
+        return glob.glob(backups + "/unfinished-*/g%d-*.snap" % group)
+
+    def stop_midway():
+        backup = site.tool("backup", backups, "-p", cluster.port)
+        # Without a pause, since the other groups follow within milliseconds.
+        while not has_fetched(1) and backup.process.poll() is None:
+            pass
+        backup.process.send_signal(signal.SIGSTOP)
+        if not has_fetched(4) and has_fetched(1):
+            return backup
+        backup.process.send_signal(signal.SIGCONT)
+        same(backup.process.wait(120), 0, backup.output())
+        shutil.rmtree(backups)
+    backup = wait(stop_midway, "a backup is stopped between two groups", 60)
     assert "group 5 has the slots 0 to 8191" in cluster.tool("group", "merge", 1, 2)
     assert "group 6 has the slots 8192 to 16383" in cluster.tool("group", "merge", 4, 3)
     backup.process.send_signal(signal.SIGCONT)

@@ -151,7 +151,7 @@ def memory_limit_and_eviction(site, groups):
     write_all(client, documents)
     same(client("FT.CREATE index SCHEMA words TEXT"), "OK")
     wait(lambda: "OOM" in str(client("SET", "probe", 1)), "the index counts towards maxmemory")
-    assert index_memory(client) > 2_000_000
+    wait(lambda: index_memory(client) > 2_000_000, "this node has built the index, too")
     same(client("FT.DROPINDEX index"), "OK")
     wait(lambda: client("SET", "probe", 1) == "OK", "the index's memory has returned")
 

@@ -5,7 +5,7 @@ import re
 
 from .. import ROOT, SERVER
 from .production import Production, printed
-from .support import NOAUTH, TOOL, Client, run, same, trial
+from .support import NOAUTH, TOOL, Client, run, same, trial, wait
 from .tls import is_refused
 
 
@@ -26,7 +26,7 @@ def production(site):
             same(shop(*words)[:7], b"-NOPERM", words)
         logins = None, ("shop", password), cluster.token("shop")
         same([node.request("GET", "/get/shop:a", None, login, context)[0] for login in logins], [401, 200, 200])
-        assert '"user":"shop"' in run("cat", node.audit_log)
+        wait(lambda: '"user":"shop"' in run("cat", node.audit_log), "the user is audited")
         same([line for line in node.log().splitlines() if re.search("insecure|unencrypted|everybody", line)], [])
 
 
