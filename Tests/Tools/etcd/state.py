@@ -134,7 +134,7 @@ def encrypted_and_larger_than_memory(site):
         node.kill()
         same([path for path, content in files(node.dir).items() if MARKER in content], [], "plaintext")
         node.start().ready()
-        wait(lambda: verify_loads(node), "spilling has ended", 60)
+        assert any(verify_loads(node) for _ in range(100)), "spilling does not end"
 
         run(TOOL, "backup", site.path(engine), "-p", node.port, "--encryption-key-file", key)
         node.kill()

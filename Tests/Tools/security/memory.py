@@ -93,7 +93,7 @@ def burst_within_one_turn(site):
         node.process.send_signal(signal.SIGSTOP)
         sent = sum(client.socket.send(request) for client in clients)
         node.process.send_signal(signal.SIGCONT)
-        assert sent > len(clients) * len(request) // 2, "the kernel buffered only %d bytes" % sent
+        assert sent > 40 << 20 or sent == len(clients) * len(request), "the kernel buffered only %d bytes" % sent
         node.client("secret").ok("SET", "a round trip", "through the log")
         growth[name] = (peak_resident(node.process.pid) - before) >> 20
         node.kill()
