@@ -6,6 +6,7 @@ import random
 import time
 
 from ..documents.support import elections
+from ..resp import encoded
 from ..trials import GONE, same
 from .support import blob, found, is_error, three_nodes, with_groups, write_all
 
@@ -146,10 +147,13 @@ def bounded_without_an_election(site, groups):
     for words, must_fail in inputs:
         title, started = "%s (%d words)" % (" ".join("%.70r" % (word,) for word in words[:14]), len(words)), time.monotonic()
         try:
-            reply = client(*words)
+            client.connection.send(encoded(*words))
+            # The clock stops at the first bytes: beside the other trials' threads, Python takes seconds to parse a long reply.
+            client.connection.receive_more()
+            times.append((time.monotonic() - started, title))
+            reply = client.reply()
         except GONE as error:
             raise AssertionError("\n".join([*failures, "%s: %s" % (title, error)])) from None
-        times.append((time.monotonic() - started, title))
         if must_fail and not is_error(reply) or times[-1][0] > SECONDS_MAX:
             failures.append("%s: %.200r after %.1f s" % (title, reply, times[-1][0]))
         if times[-1][0] > 0.1 and (now := elections(cluster)) != before:
