@@ -117,7 +117,6 @@ def lost_region(site):
     destroyed = destroy(primary)
     load.finish()
     runbook.follow()
-    wait(lambda: all(info(node.port, "standby")["standby_state"] == "none" for node in standby.nodes), "all nodes know of the promotion")
     same([site.client(node.port)("SET new write") for node in standby.nodes], ["OK"] * 3)
     took = time.time() - destroyed
     leader, survivor, _ = sorted(standby.nodes, key=lambda node: not nodes.is_leader(node.port))

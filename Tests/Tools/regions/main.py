@@ -4,11 +4,11 @@ import argparse
 import functools
 
 from .. import trials
-from . import bed, latency, outages, policies, readers, traffic
+from . import bed, latency, outages, policies, readers, standby, traffic
 from .network import Namespaces, Relay
 from .support import Site
 
-MODULES = bed, latency, outages, policies, readers, traffic  # they register the trials
+MODULES = bed, latency, outages, policies, readers, standby, traffic  # they register the trials
 
 
 def main():

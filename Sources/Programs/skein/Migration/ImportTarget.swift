@@ -269,11 +269,21 @@ final class ImportTarget {
     /// The lines of INFO about the Redis replicas of all nodes that reply.
     func exports() -> [String] {
         nodes.flatMap { node in
-            let connection =
-                try? node.link == "myself" ? member.connect() : member.connect(to: node)
-            let info = (try? connection?.info("replication")) ?? [:]
-            return info.filter { $0.key.hasPrefix("export") }.map(\.value)
+            info("replication", of: node).filter { $0.key.hasPrefix("export") }.map(\.value)
         }
+    }
+
+    /// The names of the nodes that report being a standby. Those that were down at the start are not asked.
+    func standbyNodes() -> [String] {
+        nodes.filter {
+            $0.link != "down" && info("standby", of: $0)["standby_state", default: "none"] != "none"
+        }.map(\.name)
+    }
+
+    /// A section of INFO; empty if the node does not reply.
+    private func info(_ section: String, of node: NodeLine) -> [String: String] {
+        let connection = try? node.link == "myself" ? member.connect() : member.connect(to: node)
+        return (try? connection?.info(section)) ?? [:]
     }
 
     // MARK: The cluster

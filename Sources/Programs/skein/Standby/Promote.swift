@@ -28,6 +28,7 @@ struct Promote: ParsableCommand {
             let cluster = try ImportTarget(member)
             try member.connect().call(["SKEIN.STANDBY", "PROMOTE"])
             record = try wait(for: cluster, until: begun + Int64(timeout) * 1000)
+            waitForLaggingNodes(of: cluster)
         } catch let refusal as ImportTarget.Refusal { throw Output.failure(refusal.description) }
         let time = record.position?.time ?? 0
         let age = max(0, now(CLOCK_REALTIME) - record.currentAt) / 1000
@@ -61,6 +62,17 @@ struct Promote: ParsableCommand {
             usleep(50_000)
         } while now() < deadline
         throw Output.failure("the promotion is not complete, and goes on: see 'skein status'")
+    }
+
+    /// A node refuses writes until it has applied the promotion. One that is cut off must not hold up a failover.
+    private func waitForLaggingNodes(of cluster: ImportTarget) {
+        let deadline = now() + 5000
+        var lagging = cluster.standbyNodes()
+        while !lagging.isEmpty, now() < deadline {
+            usleep(50_000)
+            lagging = cluster.standbyNodes()
+        }
+        for name in lagging { complain("node \(name) replies READONLY until it has caught up") }
     }
 
     /// Each group opens a moment after the cluster's settings have changed. This write reaches all, and changes nothing.

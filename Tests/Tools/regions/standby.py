@@ -1,0 +1,27 @@
+"""A standby with a node that lags."""
+
+import os
+import threading
+
+from ..resizing.cluster import Node
+from ..trials import same, trial, wait
+from .network import Relay
+from .support import Cluster
+
+
+@trial
+def promotion_opens_every_node(site):
+    """Region a has a quorum, so the promotion commits before b1 knows of it."""
+    site.network_type = Relay  # which lets an operator reach b1 during the cut
+    archive = os.path.join(site.dir, "archive")
+    os.mkdir(archive)
+    Node(site.cleanup, site.dir, "primary", "archive-url file://" + archive).start().wait_until_serving()
+    cluster = Cluster(site, "a1 a2 a3 b1", "standby-of file://" + archive, "leader-region a", "election-timeout 3000", round_trip_ms=1)
+    cluster.settle(leader="a")
+    wait(lambda: cluster.first.info("standby")["standby_state"] == "following", "the standby follows", 60)
+    cluster.network.cut("b")
+    healing = threading.Timer(2.5, cluster.network.heal)
+    healing.start()
+    site.cleanup.callback(healing.join)
+    cluster.first.tool("promote")
+    same(cluster["b1"]("SET new write"), "OK")
