@@ -40,6 +40,8 @@ def lose_volume(cluster, pod, title, lose):
     with cluster.step(title, restarts=1):
         lose("data-" + pod)
         wait(has_healed, pod + " is replaced", LIMIT_SECONDS)
+        wait(lambda: any(event.time > started and (event.pod, event.what) == (pod, "ready") for event in cluster.site.history()),
+             pod + " is ready", LIMIT_SECONDS)
         cluster.operator.await_passes(1)
     assert time.time() - started < cluster.site.size(180, 60) * SLOWDOWN, "healing took too long"
 
@@ -75,7 +77,7 @@ def check_no_cluster(cluster, since):
 def emptied_volumes(site):
     operator = Operator(site)
     cluster = Cluster(operator).settle()
-    identity, writer = cluster.status()["clusterID"], Writer(cluster)
+    identity, writer = cluster.status()["clusterID"], Writer(cluster, expects_wipe=True)
     lose_volume(cluster, "db-0", "one emptied volume heals", site.wipe)
     writer.finish()
     # The pods are still the founders, and the operator cannot step in.

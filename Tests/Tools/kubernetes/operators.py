@@ -33,8 +33,10 @@ def manifest(namespace="skein-system"):
 
 
 def define(site, definition):
+    """Discovery lists a resource only after its definition is established."""
     site.apply(definition)
-    site.kubectl("wait", "--for=condition=Established", "--timeout=120s", "crd/" + definition["metadata"]["name"])
+    plural = definition["spec"]["names"]["plural"]
+    wait(lambda: site.api.discover() or plural in site.api.resources, "the API server has " + plural, 120)
 
 
 @once

@@ -46,9 +46,12 @@ def point_in_time(site):
     after.finish()
     await_archive(source)
 
-    columns = dict(zip(*map(str.split, site.kubectl("get", "skeinclusters").splitlines())))
+    def complete_columns():
+        titles, cells = map(str.split, site.kubectl("get", "skeinclusters").splitlines())
+        return len(cells) == len(titles) and cells[titles.index("READY")] == "3" and dict(zip(titles, cells))
+
+    columns = wait(complete_columns, "kubectl get shows all columns, and three ready nodes")
     source.measured("kubectl get shows %s" % columns)
-    same(columns["READY"], "3")
     assert columns["HEALTH"].isalpha() and columns["ARCHIVE-LAG"][0] in "<>" and source.status()["lastBackup"]
     assert columns["VERSION"] in site.exec("db-0", "skein-server", "--version")
 
@@ -66,7 +69,7 @@ def point_in_time(site):
     copy.measured("all %d writes before the point, none of the %d after it; the deleted source has kept its volumes" % (
         len(before.times), len(after.times)))
     if site.is_long:
-        writer = Writer(copy)
+        writer = Writer(copy, expects_wipe=True)
         lose_volume(copy, "copy-0", "the pod that restored loses its volume, and joins", site.wipe)
         writer.finish()
         since = time.time()
