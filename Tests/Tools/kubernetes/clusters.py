@@ -152,6 +152,15 @@ class Cluster:
         """The values of a directive on all nodes."""
         return {self.call("CONFIG", "GET", name, pod=pod)[1] for pod in self.objects("pods")}
 
+    def await_ready(self, pod, since):
+        wait(lambda: any(event.time > since and (event.pod, event.what) == (pod, "ready") for event in self.site.history()),
+             pod + " is ready again", LIMIT_SECONDS)
+
+    def restart(self, pod):
+        since = time.time()
+        self.site.delete("pods", pod)
+        self.await_ready(pod, since)
+
     def disruptions(self, pods, since):
         """The pods that went down, in order. Fails if one did so before the previous one was ready again."""
         down, order = None, []

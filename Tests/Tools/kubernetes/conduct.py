@@ -57,9 +57,7 @@ def own_upgrade(site):
         operator.scale(0)
         site.patch("statefulsets", "db", {"spec": {"template": {"spec": {"terminationGracePeriodSeconds": ours + 1}}}})
         wait(has_rendered, "the controller has the template")
-        since = time.time()
-        site.delete("pods", "db-1")
-        wait(lambda: any(event.time > since and event.what == "ready" for event in site.history()), "the pod is back", LIMIT_SECONDS)
+        cluster.restart("db-1")
     same(grace(site.get("pods", "db-1")), ours + 1)
     with cluster.step("upgrade of the operator"):
         operator.scale(1)

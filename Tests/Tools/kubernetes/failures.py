@@ -40,8 +40,7 @@ def lose_volume(cluster, pod, title, lose):
     with cluster.step(title, restarts=1):
         lose("data-" + pod)
         wait(has_healed, pod + " is replaced", LIMIT_SECONDS)
-        wait(lambda: any(event.time > started and (event.pod, event.what) == (pod, "ready") for event in cluster.site.history()),
-             pod + " is ready", LIMIT_SECONDS)
+        cluster.await_ready(pod, started)
         cluster.operator.await_passes(1)
     assert time.time() - started < cluster.site.size(180, 60) * SLOWDOWN, "healing took too long"
 

@@ -1,30 +1,19 @@
 """What a pod does by itself: conf/docker/skein-pod."""
 
 import pathlib
-import time
 
 from ..security.support import Authority
-from .clusters import LIMIT_SECONDS, Cluster, put_secret, secret
+from .clusters import Cluster, put_secret, secret
 from .features import request
 from .operators import Operator
 from .recovery import SECRETS, archived_cluster, await_archive
-from .support import same, trial, wait
-
-
-def await_ready(site, pod, since):
-    wait(lambda: any(event.time > since and (event.pod, event.what) == (pod, "ready") for event in site.history()),
-         pod + " is back", LIMIT_SECONDS)
+from .support import same, trial
 
 
 @trial
 def secured_without_the_operator(site):
     def settings():
         return [cluster.call("CONFIG", "GET", name, pod="db-1")[1] for name in ("zone", "host", *directives)]
-
-    def restart():
-        since = time.time()
-        site.delete("pods", "db-1")
-        await_ready(site, "db-1", since)
 
     authority = Authority(site.directory, "ca")
     files = *authority.issue("db", names="DNS:db.{0}.svc,DNS:*.db-headless.{0}.svc".format(site.namespace)), authority.file
@@ -47,7 +36,7 @@ def secured_without_the_operator(site):
     free = next(node["metadata"]["name"] for node in site.list("nodes") if node["metadata"]["name"] not in taken)
     for node, label in (host, host), (free, ""):
         site.patch("statefulsets", "db", {"spec": {"template": {"spec": {"nodeName": node}}}})
-        restart()
+        cluster.restart("db-1")
         same(settings(), [zone, label, *directives.values()], "on " + node)
     same(cluster.call("GET", "card", pod="db-1"), "confidential")
 
