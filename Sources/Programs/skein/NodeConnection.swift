@@ -7,7 +7,13 @@ import UV
 /// Why a node could not be queried; one line for the operator.
 struct ConnectionError: Error, CustomStringConvertible {
     let description: String
-    init(_ description: String) { self.description = description }
+    /// Whether an established connection was lost, as opposed to an error reply or a timeout.
+    let isDisconnect: Bool
+
+    init(_ description: String, isDisconnect: Bool = false) {
+        self.description = description
+        self.isDisconnect = isDisconnect
+    }
 
     /// Whether the node refused the password, or its absence. Trying again would not help.
     var isAboutPassword: Bool {
@@ -155,7 +161,9 @@ final class NodeConnection {
                 Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
             }
             if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw ConnectionError("the connection broke") }
+            guard count > 0 else {
+                throw ConnectionError("the connection broke", isDisconnect: errno != EAGAIN)
+            }
             sent += count
         }
     }
@@ -208,11 +216,11 @@ final class NodeConnection {
             count = recv(descriptor, &chunk, 65536, 0)
         } while count < 0 && errno == EINTR
         guard count > 0 else {
-            throw ConnectionError(
-                count == 0 || errno == ECONNRESET
-                    ? "the node closed the connection"
-                        + (tls == nil && !hasReceived ? "; \(tlsAdvice)" : "")
-                    : "the node does not answer")
+            guard count == 0 || errno == ECONNRESET else {
+                throw ConnectionError("the node does not answer")
+            }
+            let advice = tls == nil && !hasReceived ? "; \(tlsAdvice)" : ""
+            throw ConnectionError("the node closed the connection\(advice)", isDisconnect: true)
         }
         hasReceived = true
         return Array(chunk[..<count])

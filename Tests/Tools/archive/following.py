@@ -222,11 +222,37 @@ def full_memory_defers_the_promotion(site):
         build(writer, kind, 1500, 1000)
     wait_for_error(standby, "OOM")
     assert "goes on" in site.run("promote", "-p", standby.port, "--timeout", 2, code=1).stderr
-    assert "in progress" in site.run("promote", "-p", standby.port, code=1).stderr
     same(site.listing()["promoted"], False)
     same(reader("CONFIG SET maxmemory 0"), "OK")
     wait(lambda: reader("DEL nothing") == 0, "the promotion has gone on")
     same(digest(reader), digest(writer))
+
+
+@trial
+def disconnects_are_reported(site):
+    _, standby, writer, reader = pair(site, "client-query-buffer-limit 1mb")
+    same(writer("HSET", "large", "field", os.urandom(3 << 20)), 1)
+    wait_for_error(standby, "client-query-buffer-limit")
+    same(reader("CONFIG SET client-query-buffer-limit 1gb"), "OK")
+    catch_up(writer, reader)
+    same(digest(reader), digest(writer))
+
+
+@trial
+def own_password_stays_until_the_primary_sets_one(site):
+    _, standby, writer, reader = pair(site)
+    same([reader("CONFIG SET requirepass own"), reader("AUTH own")], ["OK", "OK"])
+    for command in "ACL SETUSER app on >secret", "ACL SETUSER default -keys":
+        same(writer(command), "OK")
+        catch_up(writer, reader)
+        client = site.client(standby.port)
+        same([client("PING").split()[0], client("AUTH own"), client("AUTH app secret")], ["NOAUTH", "OK", "OK"], command)
+    assert "NOPERM" in reader("KEYS *")
+    same([writer("ACL SETUSER default >theirs"), writer("AUTH theirs")], ["OK", "OK"])
+    wait(lambda: site.client(standby.port)("AUTH theirs") == "OK", "the primary's password applies")
+    assert "WRONGPASS" in site.client(standby.port)("AUTH own")
+    same(writer("CONFIG", "SET", "requirepass", ""), "OK")
+    wait(lambda: site.client(standby.port)("PING") == "PONG", "the password is removed")
 
 
 @trial

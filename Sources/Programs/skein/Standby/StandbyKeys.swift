@@ -12,6 +12,8 @@ final class StandbyKeys {
     /// After a failover, so many keys are sent again at most.
     private static let batchKeys = 16_384
     private static let scanKeys = 4096
+    /// A batch that loses its connection so often is reported as an error.
+    private static let disconnectsMax = 3
 
     /// For each slot, a name in it under which large values are built. A RENAME between groups would copy the value.
     private static let temporaryNames: [[UInt8]] = {
@@ -117,9 +119,26 @@ final class StandbyKeys {
         let sorted = keys.sorted { $0.slot < $1.slot }
         for start in stride(from: 0, to: sorted.count, by: Self.batchKeys) {
             let batch = sorted[start...].prefix(Self.batchKeys)
-            do { try target.retrying { try send(batch, in: database, through: $0) } } catch {
+            do { try write(batch: batch, in: database) } catch {
                 target.abandonConnection()
                 throw error
+            }
+        }
+    }
+
+    /// The follower ends with its node, so repeated disconnects are no outage: the node enforces a limit.
+    private func write(batch: ArraySlice<Key>, in database: Int) throws {
+        var disconnects = 0
+        try target.retrying { node in
+            do {
+                try send(batch, in: database, through: node)
+            } catch let error as ConnectionError where error.isDisconnect {
+                disconnects += 1
+                guard disconnects >= Self.disconnectsMax else { throw error }
+                throw ImportTarget.Refusal(
+                    description:
+                        "the node keeps disconnecting the follower; its client-query-buffer-limit or maxmemory-clients may be too low: see client-closed in its log"
+                )
             }
         }
     }
