@@ -1,10 +1,12 @@
 """Standbys that compete, or fall behind. `runbooks.lost_region` measures a promotion."""
 
 import concurrent.futures
+import os
+import signal
 
 from ..trials import same, trial, wait
 from .load import Load, overrun_the_log, regroup
-from .support import digest, wait_until_archived
+from .support import digest, helpers, wait_until_archived
 
 
 @trial
@@ -25,6 +27,31 @@ def two_promotions_at_once(site):
         same(load.judge(site.client(winner.port), cut_time), load.judge(client), "the winner's count, and the archive's")
     same([site.client(each.port)("SET new write").split()[0] for each in (winner, loser)], ["OK", "READONLY"])
     same([site.listing()["promoted"], site.verify()["problems"]], [True, []])
+
+
+@trial
+def promotion_is_cancelled(site):
+    """It stays pending, because there is no archive."""
+    standby = site.cluster("standby-of " + site.storage.url, count=1)
+    for url in site.storage.url + "-other", "":
+        (promote := site.tool("promote", "-p", standby.port, "--timeout", 30)).wait_for("waiting")
+        standby.tool("config", "set", "standby-of", url)
+        promote.wait_for("cancelled")
+        same(promote.process.wait(), 1)
+
+
+@trial
+def promotion_is_resumed_with_a_frozen_follower(site):
+    site.primary(count=1)
+    standby = site.standby(count=1)
+    os.kill(follower := helpers(standby)[0], signal.SIGSTOP)
+    try:
+        assert "goes on" in site.run("promote", "-p", standby.port, "--timeout", 0, code=1).stderr
+        (promote := site.tool("promote", "-p", standby.port)).wait_for("already in progress")
+    finally:
+        os.kill(follower, signal.SIGKILL)
+    promote.wait_for("promoted in")
+    same([promote.process.wait(), site.client(standby.port)("SET new write")], [0, "OK"])
 
 
 @trial

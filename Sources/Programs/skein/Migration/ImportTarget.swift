@@ -70,7 +70,8 @@ final class ImportTarget {
     private static let outageMax: Int64 = 300_000
 
     private let member: Member
-    private let nodes: [NodeLine]
+    /// The members, as they were at the start.
+    let nodes: [NodeLine]
     private var connection: NodeConnection?
     private var nextNode = 0
     /// A connection was given up. A node that is frozen may execute its writes at any later time, unless the id is renewed.
@@ -273,17 +274,13 @@ final class ImportTarget {
         }
     }
 
-    /// The names of the nodes that report being a standby. Those that were down at the start are not asked.
-    func standbyNodes() -> [String] {
-        nodes.filter {
-            $0.link != "down" && info("standby", of: $0)["standby_state", default: "none"] != "none"
-        }.map(\.name)
+    /// A section of INFO; empty if the node does not reply.
+    func info(_ section: String, of node: NodeLine) -> [String: String] {
+        (try? connect(to: node)?.info(section)) ?? [:]
     }
 
-    /// A section of INFO; empty if the node does not reply.
-    private func info(_ section: String, of node: NodeLine) -> [String: String] {
-        let connection = try? node.link == "myself" ? member.connect() : member.connect(to: node)
-        return (try? connection?.info(section)) ?? [:]
+    private func connect(to node: NodeLine) -> NodeConnection? {
+        try? node.link == "myself" ? member.connect() : member.connect(to: node)
     }
 
     // MARK: The cluster
@@ -323,9 +320,7 @@ final class ImportTarget {
         ).integer("replication-factor")
         let share = bytes * min(factor, holders.count) / max(1, holders.count)
         for node in holders {
-            guard
-                let connection = try? node.link == "myself"
-                    ? member.connect() : member.connect(to: node),
+            guard let connection = connect(to: node),
                 let memory = try? connection.info("memory"),
                 let storage = try? connection.info("storage")
             else { continue }

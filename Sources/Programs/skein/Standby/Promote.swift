@@ -13,7 +13,8 @@ struct Promote: ParsableCommand {
         discussion: """
             The standby applies all that its archive has, and ends that archive for good: no other standby can be \
             promoted from it, and the old primary can no longer add to it. Make sure first that no client can reach \
-            the old primary, which this does not stop. Once begun, the promotion goes on without this command.
+            the old primary, which this does not stop. Once begun, the promotion goes on without this command; \
+            run it again to resume waiting.
             """)
 
     @OptionGroup var member: Member
@@ -26,8 +27,8 @@ struct Promote: ParsableCommand {
         let record: StandbyRecord
         do {
             let cluster = try ImportTarget(member)
-            try member.connect().call(["SKEIN.STANDBY", "PROMOTE"])
-            record = try wait(for: cluster, until: begun + Int64(timeout) * 1000)
+            let version = try request()
+            record = try wait(for: cluster, from: version, until: begun + Int64(timeout) * 1000)
             waitForLaggingNodes(of: cluster)
         } catch let refusal as ImportTarget.Refusal { throw Output.failure(refusal.description) }
         let time = record.position?.time ?? 0
@@ -44,15 +45,42 @@ struct Promote: ParsableCommand {
         }
     }
 
-    private func wait(for cluster: ImportTarget, until deadline: Int64) throws -> StandbyRecord {
+    /// Returns a version of the cluster's settings that includes the request.
+    private func request() throws -> Int {
+        let node = try member.connect()
+        do {
+            try node.call(["SKEIN.STANDBY", "PROMOTE"])
+        } catch let error as ConnectionError where error.description.hasSuffix("in progress") {
+            complain("waiting: a promotion is already in progress")
+        }
+        return try settingsVersion(of: node)
+    }
+
+    /// 0 if the user may not run INFO.
+    private func settingsVersion(of node: NodeConnection) throws -> Int {
+        do {
+            return try node.info("server")["settings_version"].flatMap { Int($0) } ?? 0
+        } catch let error as ConnectionError where error.isAboutPassword { return 0 }
+    }
+
+    private func wait(for cluster: ImportTarget, from requested: Int, until deadline: Int64) throws
+        -> StandbyRecord
+    {
         var shown = ""
         repeat {
-            let record = try cluster.standbyRecord()
+            let (version, record) = try cluster.retrying {
+                try (settingsVersion(of: $0), $0.standbyRecord())
+            }
             switch record.phase {
             case .promoted: if try acceptsWrites(cluster) { return record }
             case .superseded:
                 throw Output.failure("another cluster was promoted; this one stays read-only")
             case .loading, .following:
+                // After a reconnect, the node may be one that has not applied the request yet.
+                guard record.isPromoting || version < requested else {
+                    throw Output.failure(
+                        "the promotion was cancelled, because standby-of was changed")
+                }
                 let reason = record.error.isEmpty ? "the standby is still loading" : record.error
                 if reason != shown, record.phase == .loading || !record.error.isEmpty {
                     complain("waiting: \(reason)")
@@ -67,12 +95,21 @@ struct Promote: ParsableCommand {
     /// A node refuses writes until it has applied the promotion. One that is cut off must not hold up a failover.
     private func waitForLaggingNodes(of cluster: ImportTarget) {
         let deadline = now() + 5000
-        var lagging = cluster.standbyNodes()
-        while !lagging.isEmpty, now() < deadline {
-            usleep(50_000)
-            lagging = cluster.standbyNodes()
+        var unconfirmed = Set(cluster.nodes.map(\.name))
+        var pending = cluster.nodes.filter { $0.link != "down" }
+        while !pending.isEmpty, now() < deadline {
+            let node = pending.removeFirst()
+            switch cluster.info("standby", of: node)["standby_state"] {
+            case "none": unconfirmed.remove(node.name)
+            case nil: break
+            default:
+                pending.append(node)
+                usleep(20_000)
+            }
         }
-        for name in lagging { complain("node \(name) replies READONLY until it has caught up") }
+        for name in unconfirmed.sorted() {
+            complain("node \(name) has not confirmed: it may reply READONLY until it has caught up")
+        }
     }
 
     /// Each group opens a moment after the cluster's settings have changed. This write reaches all, and changes nothing.
@@ -83,10 +120,17 @@ struct Promote: ParsableCommand {
 }
 
 extension ImportTarget {
-    func standbyRecord() throws -> StandbyRecord {
-        let bytes = try perform([words("SKEIN.STANDBY", "STATE")])[0].bytes ?? []
-        guard let record = StandbyRecord(decoding: bytes) else {
-            throw Refusal(description: "the cluster's reply to SKEIN.STANDBY is malformed")
+    func standbyRecord() throws -> StandbyRecord { try retrying { try $0.standbyRecord() } }
+}
+
+extension NodeConnection {
+    fileprivate func standbyRecord() throws -> StandbyRecord {
+        let command = words("SKEIN.STANDBY", "STATE")
+        let reply = try call(all: [command])[0]
+        try ImportTarget.check(reply, of: command)
+        guard let record = StandbyRecord(decoding: reply.bytes ?? []) else {
+            throw ImportTarget.Refusal(
+                description: "the cluster's reply to SKEIN.STANDBY is malformed")
         }
         return record
     }
