@@ -22,7 +22,7 @@ public enum ReplicationLimits {
     /// receives.
     public static let applyInputStep = 48 << 10
     /// Bytes that a reply may take however much clients hold: nobody is disconnected for a small
-    /// reply. While an entry is applied, only `keptReplyBytesMax` is guaranteed.
+    /// reply. The replies of one entry also share a `ReplyBudget`.
     public static let replyLimitMin = 1 << 20
     /// Committed entries that a replica may still have to apply while clients' reads are placed
     /// among writes. On a replica that lags more, reads wait for the writes before them instead.

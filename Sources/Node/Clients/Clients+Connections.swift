@@ -42,16 +42,14 @@ extension Clients {
         _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
     ) {
         if let index = sessions.index(of: session) {
-            if let (group, number) = sessions[index].pipeline.waiter {
-                router.routes[group].blocked.abandon(number)
-                // Until the leader is told, it may still pop an element for this client.
-                context.hasMoreWork = true
-            }
+            sessions[index].isClosing = true
+            // Until the leader is told, it may still pop an element for this client.
+            if sessions[index].pipeline.waiter != nil { context.hasMoreWork = true }
+            abandonWaitIfClosing(session, &router)
             if let job = sessions[index].pipeline.job {
                 router.abandon(job: job)
                 context.hasMoreWork = true
             }
-            sessions[index].isClosing = true
             sessions[index].flow.isDiscarding = true
             if sessions[index].tracking != nil {
                 dispatcher.consumers.tracker.end(&sessions[index].tracking, isLost: true)
@@ -334,6 +332,8 @@ extension Clients {
                 sessions[index].input.bytes.consume(requests: executed)
                 sessions[index].input.cursor = 0
                 if !sessions[index].input.bytes.isEmpty { sessions.markReady(index) }
+                // Otherwise writing the output updates the count.
+                if sessions[index].output.isEmpty { context.clientMemory.account(&sessions[index]) }
                 closeIfDone(index, &context)
             } else {
                 context.diagnostics.count(.leaseReadsTakenBack)
@@ -355,7 +355,7 @@ extension Clients {
     }
 
     /// Enforces `maxmemory-clients`: evicts clients, largest first, until their total memory is within the limit.
-    mutating func boundClientMemory(_ context: inout NodeContext) {
+    public mutating func boundClientMemory(_ context: inout NodeContext) {
         while context.clientMemory.isOverLimit {
             var largest: Int?
             for index in sessions.openIndices

@@ -48,6 +48,7 @@ extension Clients {
                 &context)
         else { return }
         sessions[index].respond(reply.extracting(ahead..<reply.count), to: ticket)
+        if sessions[index].flow.isDiscarding { sessions[index].discardOutput() }
         context.clientMemory.account(&sessions[index])
     }
 

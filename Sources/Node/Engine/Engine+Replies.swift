@@ -38,6 +38,7 @@ extension Engine {
                     reply: replies.bytes.readable.extracting(start..<end), &router, groups.replicas,
                     &context)
             } else {
+                if reply.queue == .writes { context.clientMemory.addPeerReply(reply.count) }
                 peers.reply(
                     Self.frame(for: reply.queue), of: group, sequence: reply.sequence,
                     order: reply.order,

@@ -99,7 +99,11 @@ extension Engine {
                 router.watchTransactions(context)
             }
         }
-        if groups.replicas[group].hasReplies { distributeReplies(of: group) }
+        if groups.replicas[group].hasReplies {
+            distributeReplies(of: group)
+            // Each group gets a budget of its own.
+            clients.boundClientMemory(&context)
+        }
     }
 
     /// Continues the sessions that are ready, for example because they got a reply.

@@ -28,8 +28,7 @@ extension Groups {
     ) -> Bool {
         replicas[group].track(context.usageTracking)
         let hasApplied = replicas[group].applyCommitted(
-            &applyAllowance, as: context.origin, replyLimit: context.replyLimit,
-            replyBudget: context.clientMemory.replyLimit,
+            &applyAllowance, as: context.origin, budget: context.replyBudget,
             readBytesMax: context.limits.applyReadBytes)
         if replicas[group].isReader { replicas[group].updateReaderPhase() }
         if let splitChild = replicas[group].takeSplitChild() {

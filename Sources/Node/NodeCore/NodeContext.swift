@@ -256,6 +256,9 @@ public struct NodeContext: ~Copyable {
         return hard > 0 ? min(clientMemory.replyLimit, hard) : clientMemory.replyLimit
     }
 
+    /// The memory for the replies that a replica produces next.
+    public var replyBudget: ReplyBudget { clientMemory.budget(replyLimit: replyLimit) }
+
     /// The limits for the sessions' parsers.
     public var respLimits: RESPLimits {
         var limits = RESPLimits()

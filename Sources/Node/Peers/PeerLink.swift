@@ -251,8 +251,9 @@ public struct PeerLink: ~Copyable {
         (output.bytes.count + queuedInHost, output.bytes.capacity)
     }
 
-    /// Unsent bytes of the bulk replies to the peer's clients.
-    var replyBytes: Int { bulk.byteCount }
+    /// Unsent bytes of the replies to the peer's clients. Short ones count only when they pile up, since they share their
+    /// lane with requests.
+    var replyBytes: Int { bulk.byteCount + max(0, client.bytes.count - (8 << 20)) }
 
     /// Whether any frames or bulk replies are waiting for space in a window.
     var hasWaiting: Bool {

@@ -60,7 +60,7 @@ import Testing
     @Test func `a read between writes waits for the write before it, and delays no other`() {
         let group = LoneGroup()
         group.delivery.here = LoneGroup.origin
-        group.delivery.replyLimit = 1 << 20
+        group.delivery.budget = ReplyBudget(replyLimit: 1 << 20, bytes: 1 << 20, peers: .low)
         func placeRead(_ key: String, after previous: UInt64) -> UInt64 {
             group.delivery.placed.append(
                 PackedRequest([Array("GET".utf8), Array(key.utf8)]).request, after: previous,

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Commands
+internal import RESP
 internal import Raft
 internal import Store
 internal import Tiering
@@ -8,6 +9,8 @@ internal import Tiering
 public struct Applier: ~Copyable {
     /// A follower that applies a flush later than this is catching up, and would report it with the wrong time.
     private static let flushDelayMillisecondsMax: Int64 = 5000
+    /// Beyond this many bytes of replies, the next entry waits for their delivery, which renews the `ReplyBudget`.
+    private static let undeliveredBytesMax = 1 << 20
 
     /// Approximate log bytes of the entries applied since the last snapshot.
     public internal(set) var loggedBytes = 0
@@ -58,6 +61,11 @@ public struct Applier: ~Copyable {
         while state.failure == nil, !Self.isPaused(state, delivery) {
             if let tier, loadAhead.scanLog(tier, isLeader: isLeader, core, state) { return nil }
             guard state.applied < core.commit else { break }
+            if state.context.reply.bytes.count > Self.undeliveredBytesMax, !delivery.replies.isEmpty
+            {
+                hasMoreToApply = true
+                break
+            }
             let next = state.applied + 1
             var work = scratch.take()
             let found = Self.copyEntry(core.log, at: next, into: &work, allowance: &allowance)

@@ -176,10 +176,8 @@ extension ReplicatedState {
             seed &+= 1
             context.random = SeededGenerator(seed: seed)
             // Unlike other reads, these cannot wait until the replies before them are delivered.
-            let least =
-                start > max(delivery.replyBudget, ReplicationLimits.replyBytesAtOnce)
-                ? ReplicationLimits.keptReplyBytesMax : ReplicationLimits.replyLimitMin
-            context.reply.limitReply(to: max(least, delivery.replyLimit - start))
+            context.reply.limitReply(
+                to: delivery.budget.limit(after: start, isPipelined: true, isLocal: true))
             if returned.contains(read.previous, of: delivery.here) {
                 delivery.placed.copy(position, into: &context.reply.bytes)
                 servePlaced(position, .returned, from: start, &delivery)

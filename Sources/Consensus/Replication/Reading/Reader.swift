@@ -209,11 +209,12 @@ public struct Reader: ~Copyable {
                         committed: item.index, own: core.durableIndex,
                         followers: core.followersWithKeys.map(\.match)) : nil
                 state.context.random = SeededGenerator(seed: random.next())
-                state.context.reply.limitReply(to: delivery.replyLimit)
+                state.context.reply.limitReply(to: delivery.budget.replyLimit)
                 let outcome =
                     item.isStep || item.flags.contains(.scripted)
                     ? executeFirst(
-                        item, clock: time, limit: delivery.replyLimit, core, &state, &scripts,
+                        item, clock: time, limit: delivery.budget.replyLimit, core, &state,
+                        &scripts,
                         &random) : backlog.executeFirst(&state)
                 if let indexer, exchange(&indexer.awaitsValues, with: false), let tier = state.tier
                 {

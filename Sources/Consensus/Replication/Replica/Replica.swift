@@ -114,17 +114,14 @@ public struct Replica: ~Copyable {
     ///
     /// - Parameters:
     ///   - here: this node as an origin of commands.
-    ///   - replyLimit: the longest reply, in bytes, that this node may give.
-    ///   - replyBudget: the bytes that it has left for all replies together.
+    ///   - budget: for the replies, until the next call.
     ///   - readBytesMax: of entries that are read back from disk at once.
     /// - Returns: whether any was applied.
     public mutating func applyCommitted(
-        _ allowance: inout ApplyAllowance, as here: Origin, replyLimit: Int, replyBudget: Int,
-        readBytesMax: Int
+        _ allowance: inout ApplyAllowance, as here: Origin, budget: ReplyBudget, readBytesMax: Int
     ) -> Bool {
         delivery.here = here
-        delivery.replyLimit = replyLimit
-        delivery.replyBudget = replyBudget
+        delivery.budget = budget
         applier.hasMoreToApply = false
         guard hasState, !isRunningScript else { return false }
         let before = state.applied

@@ -255,7 +255,7 @@ public struct ScriptRunner: ~Copyable {
         guard isKill || (request.matches(1, "stats") && runsFunction) else { return false }
         let start = state.context.reply.bytes.count
         state.context.prepare(command.flags, database: Int(command.database))
-        state.context.reply.limitReply(to: delivery.replyLimit)
+        state.context.reply.limitReply(to: delivery.budget.replyLimit)
         if isKill {
             let running: RunningScript = runsFunction ? .function : .script
             state.context.reply.error(running.busyError)

@@ -10,10 +10,7 @@ struct Delivery: ~Copyable {
     var here = Origin(node: 0, boot: 0)
     /// The nodes that vote in the group, while this replica leads it; otherwise nil.
     var voters: [UInt16]?
-    /// The longest reply, in bytes, that this node may give to a client, or to a peer for its client.
-    var replyLimit = 0
-    /// Bytes that this node has left for all undelivered replies together.
-    var replyBudget = 0
+    var budget = ReplyBudget(replyLimit: 0, bytes: 0, peers: .low)
     /// Replies to deliver. Their bytes are in the state's `context.reply.bytes`.
     var replies: [CommandReply] = []
     /// Waiters that were served, for the leader.

@@ -214,7 +214,7 @@ extension ReplicatedState {
         _ delivery: inout Delivery
     ) throws(DecodeError) {
         let start = context.reply.bytes.count
-        limitReply(of: origin, delivery)
+        let limit = limitReply(of: origin, isPipelined: command.after > 0, delivery)
         context.lookedAt = 0
         var status = ReplyStatus.complete
         let previous = command.after == 0 ? 0 : sequence - min(command.after, sequence)
@@ -262,6 +262,12 @@ extension ReplicatedState {
                 isKept: !isLong(from: start) && context.patternUse != .used)
         }
         if !lockQueue.isEmpty { lockQueue.remove(id) }
+        // The coordinator needs the reply to a step to end its transaction.
+        if context.reply.bytes.count - start > limit, status == .complete, command.kind != .step,
+            context.reply.bytes.count - start - messageBytes(from: start) > limit
+        {
+            status = .tooLong
+        }
         respond(sequence, of: origin, .writes, status, from: start, &delivery)
     }
 
@@ -284,7 +290,10 @@ extension ReplicatedState {
         var status = status
         if delivery.replies(origin) {
             if context.reply.isCut { status = .tooLong }
-        } else if status == .evicted || isLong(from: start) || hasMessages(from: start) {
+        } else if status == .evicted || isLong(from: start) || hasMessages(from: start)
+            || !delivery.budget.relays(
+                context.reply.bytes.count - start, after: start, isLeader: delivery.voters != nil)
+        {
             // The origin finds the reply, or its absence, when its replica applies the entry. So it publishes the
             // messages of scripts in the order of the log.
             context.reply.bytes.truncate(to: start)
@@ -312,12 +321,24 @@ extension ReplicatedState {
     /// Limits the reply to a logged command. Every replica writes the reply, but only the origin
     /// needs more of it than is kept. Elsewhere a transaction that reads gigabytes must cost
     /// nothing.
-    mutating func limitReply(of origin: Origin, _ delivery: borrowing Delivery) {
+    ///
+    /// - Returns: the bytes beyond which the client is disconnected. That may be less than replicas keep.
+    @discardableResult
+    mutating func limitReply(
+        of origin: Origin, isPipelined: Bool = false, _ delivery: borrowing Delivery
+    ) -> Int {
         // The writer may cut a reply up to 64 bytes before the limit. With this margin a reply that
         // it cuts is certainly too long to keep, so all replicas keep the same replies.
         let least = ReplicationLimits.keptReplyBytesMax + 128
-        let headroom = delivery.replyLimit - context.reply.bytes.count
-        context.reply.limitReply(to: delivery.replies(origin) ? max(least, headroom) : least)
+        guard delivery.replies(origin) else {
+            context.reply.limitReply(to: least)
+            return .max
+        }
+        let limit = delivery.budget.limit(
+            after: context.reply.bytes.count, isPipelined: isPipelined,
+            isLocal: origin == delivery.here)
+        context.reply.limitReply(to: max(least, limit))
+        return limit
     }
 
     /// Whether the reply that begins at `start` is too long to keep. All replicas agree on this.

@@ -21,6 +21,13 @@ public struct ClientMemory {
         peerReplyBytes >= min(EngineLimits.forwardedReplyBytesMax, bytesMax / 8)
     }
 
+    func budget(replyLimit: Int) -> ReplyBudget {
+        let isFull = peerReplyBytes > max(bytesMax, ReplyBudget.bytesMin)
+        return ReplyBudget(
+            replyLimit: replyLimit, bytes: self.replyLimit,
+            peers: isFull ? .full : isFullOfPeerReplies ? .high : .low)
+    }
+
     /// Updates the total when a client's usage changes from `before` to `after` bytes.
     public mutating func update(from before: Int, to after: Int) {
         bytes += after - before
