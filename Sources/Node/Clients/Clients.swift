@@ -264,7 +264,8 @@ public struct Clients: ~Copyable {
             wakeTenantWaits(of: due)
         }
         if context.now.boot >= dispatcher.pause.deadline { endPause() }
-        dispatcher.waiting.releaseHeld(&sessions, now: context.now.boot)
+        dispatcher.waiting.releaseHeld(
+            &sessions, headroom: context.clientMemory.replyLimit, now: context.now.boot)
         dispatcher.bus.tick(&peers, &context)
     }
 

@@ -216,7 +216,7 @@ extension Clients {
                 })
             else { return reply(index, "ERR No such client", &context) }
             let step = reply(index, &context) { $0.ok() }
-            cutOff(victim, by: index)
+            cutOff(victim, by: index, &context)
             return step
         }
         var filter = ClientFilter(for: .killing)
@@ -225,15 +225,16 @@ extension Clients {
         }
         let victims = matching(filter, askedBy: index, now: context.now.boot)
         let step = reply(index, &context) { $0.integer(Int64(victims.count)) }
-        for victim in victims { cutOff(victim, by: index) }
+        for victim in victims { cutOff(victim, by: index, &context) }
         return step
     }
 
     /// Closes a connection. A client that kills itself still gets the reply; others get nothing
     /// more.
-    private mutating func cutOff(_ victim: Int, by index: Int) {
+    private mutating func cutOff(_ victim: Int, by index: Int, _ context: inout NodeContext) {
         if victim != index { sessions[victim].discardOutput() }
         sessions.closeAfterFlush(victim)
+        context.clientMemory.account(&sessions[victim])
     }
 }
 
@@ -258,7 +259,7 @@ extension Dispatcher {
         let idle = (context.now.boot - session.info.lastActive).milliseconds / 1000
         let flags = flagLetters(of: session)
         let held = session.input.bytes.count
-        let output = session.output.count + session.flow.queuedInHost
+        let queued = session.flow.queuedInHost
         let last = session.info.lastCommand.flatMap { id in
             CommandTable.all.first { $0.id == id }
         }
@@ -270,7 +271,7 @@ extension Dispatcher {
         )
         let user = String(decoding: session.login.name, as: UTF8.self)
         return
-            "id=\(session.info.id) addr=\(session.info.address) laddr=\(session.info.localAddress) fd=\(session.info.descriptor) name=\(session.info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(session.database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=\(session.transaction?.commands.count ?? -1) watch=\(session.watched.names.count) qbuf=\(held) qbuf-free=\(session.input.bytes.capacity - held) argv-mem=0 multi-mem=\(session.transaction?.heldBytes ?? 0) rbs=\(session.output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(session.input.bytes.capacity + session.output.capacity + session.stateBytes) events=r cmd=\(command) user=\(user) redir=\(session.tracking?.options.redirect ?? -1) resp=\(session.resp.rawValue) lib-name=\(session.info.libraryName) lib-ver=\(session.info.libraryVersion)"
+            "id=\(session.info.id) addr=\(session.info.address) laddr=\(session.info.localAddress) fd=\(session.info.descriptor) name=\(session.info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(session.database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=\(session.transaction?.commands.count ?? -1) watch=\(session.watched.names.count) qbuf=\(held) qbuf-free=\(session.input.bytes.capacity - held) argv-mem=0 multi-mem=\(session.transaction?.heldBytes ?? 0) rbs=\(session.output.capacity) rbp=0 obl=\(session.output.count) oll=0 omem=\(queued) tot-mem=\(session.input.bytes.capacity + session.output.capacity + queued + session.stateBytes) events=r cmd=\(command) user=\(user) redir=\(session.tracking?.options.redirect ?? -1) resp=\(session.resp.rawValue) lib-name=\(session.info.libraryName) lib-ver=\(session.info.libraryVersion)"
     }
 
 }

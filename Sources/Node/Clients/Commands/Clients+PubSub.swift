@@ -76,6 +76,9 @@ extension Clients {
         dispatcher.bus.deliverLocally(text.span, to: channel.span)
     }
 
+    /// Short pushes are counted against the limits in batches of this size per subscriber.
+    private static let uncountedPushBytes = 2048
+
     mutating func deliverPushes(_ context: inout NodeContext) {
         guard !dispatcher.bus.pushes.isEmpty else { return }
         var pushes = Pushes()
@@ -90,7 +93,10 @@ extension Clients {
                 pushed.append(index)
             }
             // A single message to many subscribers can exceed `maxmemory-clients`.
-            if sessions[index].output.count > EngineLimits.heldOutputBytesMax {
+            if push.count > Self.uncountedPushBytes
+                || sessions[index].unsentBytes - sessions[index].flow.countedBytes
+                    > Self.uncountedPushBytes
+            {
                 boundPushed(index, &context)
                 boundClientMemory(&context)
             }

@@ -267,6 +267,12 @@ extension Clients {
         audit(index, request, spec, .done(kind), context)
         context.diagnostics.commands.repliedWithin(UInt16(spec.id), kind)
         sessions[index].logAction(request, spec, .done(kind), transaction: nil, &context)
+        if sessions[index].output.count > context.replyLimit {
+            // The other commands still run, for their effects. They complete a reply that is never sent.
+            dispatcher.drop(&sessions[index], reason: .longReply, &context)
+            sessions[index].discardOutput()
+            sessions[index].output.append("*0\r\n")
+        }
     }
 
     /// Publishes the messages of the transaction's scripts, up to and including the command at `position`.

@@ -10,7 +10,7 @@ enum DropReason: String {
     case noLogin = "no login"
     case clientMemory = "maxmemory-clients"
     case outputLimit = "client-output-buffer-limit"
-    case longReply = "the answer is longer than what clients may still hold"
+    case longReply = "a reply exceeds maxmemory-clients or client-output-buffer-limit"
 }
 
 extension Session {

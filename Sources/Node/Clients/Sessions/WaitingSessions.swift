@@ -95,7 +95,9 @@ struct WaitingSessions: ~Copyable {
 
     /// Resumes held sessions whose client has read nothing for `heldOutputTime`: it may have to send its whole pipeline
     /// before it reads. Each time, the session's output allowance grows.
-    mutating func releaseHeld(_ sessions: inout SessionTable, now: Instant) {
+    ///
+    /// - Parameter headroom: the bytes left of `maxmemory-clients`, which is not checked while a session executes.
+    mutating func releaseHeld(_ sessions: inout SessionTable, headroom: Int, now: Instant) {
         for id in held.takeDue(now: now) {
             guard let index = sessions.index(of: id), sessions[index].flow.isHeld else { continue }
             if sessions[index].flow.hasRead {
@@ -103,7 +105,9 @@ struct WaitingSessions: ~Copyable {
                 held.add(id, now: now)
                 continue
             }
-            sessions[index].flow.allowance *= EngineLimits.heldOutputGrowth
+            let grown = sessions[index].flow.allowance * EngineLimits.heldOutputGrowth
+            let unsent = sessions[index].unsentBytes
+            sessions[index].flow.allowance = unsent + min(grown - unsent, headroom)
             sessions[index].flow.isHeld = false
             sessions.markReady(index)
         }
