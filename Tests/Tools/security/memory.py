@@ -1,10 +1,11 @@
 """Whatever a connection holds counts against maxmemory-clients."""
 
+import contextlib
 import signal
 
 from ..nodes import peak_resident, resident
 from ..resp import encoded, info
-from .support import GONE, same, trial
+from .support import GONE, same, trial, wait
 
 LARGE = b"x" * 300_000
 # What a client sends to make the node hold 300 KB or more, and how many replies it gets.
@@ -99,5 +100,89 @@ def burst_within_one_turn(site):
         node.kill()
         for client in clients:
             client.close()
-    assert max(growth.values()) < 40, "MB more: %s" % growth
+    # The limit, plus the minimum budget for the replies of one entry, which are copied once.
+    assert max(growth.values()) < 50, "MB more: %s" % growth
     return "MB more: %s" % growth
+
+
+def check_peaks(nodes, before):
+    """Every node must have applied the log, and stayed small."""
+    for node in nodes:
+        client = node.client()
+        client.ok("SET", "{v}done", 1)
+        client.ok("SKEIN.CONSISTENCY", "EVENTUAL")
+        wait(lambda: client("EXISTS", "{v}done") == b":1", "the replica has caught up")
+    growth = [(peak_resident(node.process.pid) - peak) >> 20 for node, peak in zip(nodes, before)]
+    assert max(growth) < 130, "MB more: %s" % growth
+    return "MB more: %s" % growth
+
+
+def peaks(nodes):
+    return [peak_resident(node.process.pid) for node in nodes]
+
+
+def flood(nodes, request):
+    """Two clients of each node ask for hundreds of megabytes, and read nothing."""
+    nodes[0].client().ok("SET", "v", "x" * 60_000)
+    before = peaks(nodes)
+    for node in nodes:
+        clients = [node.client() for _ in range(2)]
+        for client in clients:
+            with contextlib.suppress(*GONE):
+                client.send(request)
+        counters = "evicted_clients", "client_output_buffer_limit_disconnections"
+        wait(lambda: sum(int(info(node.port, "stats")[name]) for name in counters) >= 2, "both clients are closed", 60)
+    return check_peaks(nodes, before)
+
+
+@trial
+def replies_to_writes(site):
+    return flood(site.cluster(3, "maxmemory-clients 10mb"), b"GETEX v\r\n" * 1500)
+
+
+@trial
+def replies_to_nodes_without_a_replica(site):
+    return flood(site.cluster(2, "maxmemory-clients 10mb", "replication-factor 1"), b"GETEX v\r\n" * 1500)
+
+
+@trial
+def reads_between_writes(site):
+    nodes = site.cluster(1, "maxmemory-clients 10mb", "initial-groups 1")
+    return flood(nodes, b"SET k 1\r\n" + b"GET v\r\n" * 2000 + b"SET k 2\r\n")
+
+
+@trial
+def backpressure_is_lifted_within_the_limit(site):
+    """A client that reads nothing may have eight times more output after each pause: 64 MiB, then 512."""
+    node, = site.cluster(1, "maxmemory-clients 70mb")
+    client = node.client()
+    client.ok("SET", "v", LARGE * 3)
+    before = peaks([node])
+    client.send(b"GET v\r\n" * 600)
+    wait(lambda: info(node.port, "stats")["evicted_clients"] == "1", "the client is evicted")
+    return check_peaks([node], before)
+
+
+@trial
+def node_local_replies_in_a_transaction(site):
+    node, = site.cluster(1, "maxmemory-clients 10mb")
+    before, subscriber = peaks([node]), node.client()
+    subscriber("SUBSCRIBE", "channel")
+    for first in b"TIME", b"INCR n":
+        client = node.client()
+        client.ok("CLIENT", "SETNAME", LARGE)
+        client.send(b"MULTI\r\n%s\r\n%sPUBLISH channel last\r\nEXEC\r\n" % (first, b"CLIENT GETNAME\r\n" * 600))
+        assert client.is_closed(10)
+        same(subscriber.reply()[1][2], b"$last")
+    return check_peaks([node], before)
+
+
+@trial
+def one_message_to_many_subscribers(site):
+    node, = site.cluster(1, "maxmemory-clients 10mb")
+    subscribers = [node.client() for _ in range(200)]
+    for subscriber in subscribers:
+        subscriber("SUBSCRIBE", "channel")
+    before = peaks([node])
+    same(node.client()("PUBLISH", "channel", LARGE * 3), b":200")
+    return check_peaks([node], before)

@@ -135,6 +135,63 @@ import Testing
         #expect(node.ask("LLEN jobs\r\n", other) == ":1\r\n")
     }
 
+    @Test func `the input of a closing client is freed before its replies`() throws {
+        var configuration = Configuration()
+        configuration.maxMemoryClients = .bytes(4 << 20)
+        let node = try SingleNode(configuration)
+        let (leaving, other) = (try node.open(), try node.open())
+        let unfinished = "*2\r\n$4\r\nECHO\r\n$9000000\r\n"
+        node.send("PING\r\nBLPOP jobs 0\r\n", leaving)
+        for _ in 0..<3 { node.turn() }
+        node.send(unfinished + String(repeating: "x", count: 3 << 20), leaving)
+        node.engine.inputEnded(leaving, now: node.now)
+        node.send(unfinished + String(repeating: "x", count: 2 << 20), other)
+        node.endTurn()
+        #expect(node.output(leaving) == "+PONG\r\n")
+        #expect(node.ask("INFO stats\r\n", try node.open()).contains("evicted_clients:0\r\n"))
+    }
+
+    @Test func `the output limit counts only the client's own replies`() throws {
+        let cluster = try EngineCluster.formed(nodes: 1) {
+            $0.clientOutputBufferLimit.normal.hardBytes = 200_000
+        }
+        let workers = try (0..<5).map { _ in try cluster.open(0) }
+        let job = String(repeating: "j", count: 100_000)
+        #expect(
+            cluster.ask(command("RPUSH", "jobs", job, job, job, job, job), workers[0]) == ":5\r\n")
+        for worker in workers { cluster.send("LPOP jobs\r\n", worker) }
+        cluster.run(milliseconds: 100)
+        #expect(workers.allSatisfy { cluster.outputBytes($0).count == 100_011 })
+    }
+
+    @Test func `a deep pipeline leaves space for the replies of others`() throws {
+        let cluster = try EngineCluster.formed(nodes: 1) { $0.maxMemoryClients = .bytes(4 << 20) }
+        let (greedy, other) = (try cluster.open(0), try cluster.open(0))
+        let value = String(repeating: "v", count: 100_000)
+        #expect(cluster.ask(command("SET", "k", value), other) == "+OK\r\n")
+        cluster.send(String(repeating: "GETEX k\r\n", count: 500), greedy)
+        #expect(cluster.ask("GETDEL k\r\n", other).utf8.count == 100_011)
+        #expect(cluster.isClosed(greedy))
+    }
+
+    @Test func `a killed client's memory is free at once`() throws {
+        var configuration = Configuration()
+        configuration.maxMemoryClients = .bytes(4 << 20)
+        let node = try SingleNode(configuration)
+        let (victim, other) = (try node.open(), try node.open())
+        node.engine.outputQueued(4_000_000, for: victim, now: node.now)
+        #expect(node.ask("CLIENT LIST\r\n", other).contains(" omem=4000000 "))
+        let echo = command("ECHO", String(repeating: "x", count: 500_000))
+        #expect(node.ask("CLIENT KILL TYPE normal\r\n" + echo, other).utf8.count == 500_015)
+    }
+
+    @Test func `reads without a reply leave nothing counted`() throws {
+        let node = try SingleNode(Configuration())
+        #expect(node.ask("CLIENT REPLY OFF\r\nGET k\r\n", try node.open()) == "")
+        let counted = node.engine.context.clientMemory.bytes
+        #expect(counted == 0)
+    }
+
     @Test func `the client that uses most memory is closed first`() throws {
         let cluster = try cluster(clients: 6 << 20)
         let leader = try #require(cluster.leader())

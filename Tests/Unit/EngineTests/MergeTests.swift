@@ -65,6 +65,21 @@ import Testing
             replies.count == 2 && replies.allSatisfy { $0.hasPrefix("-ONCEEXPIRED") }, "\(replies)")
     }
 
+    @Test func `the connection of a killed waiter may outlive its group`() throws {
+        let cluster = try EngineCluster.formed(groups: 2)
+        let process = try #require(cluster.nodes[0].process)
+        let (worker, client) = (try cluster.open(0), try cluster.open(0))
+        #expect(cluster.ask("BLPOP jobs 0\r\n", worker) == "")
+        // This defers the close. A node that lags can remove the group in the very turn of the kill.
+        process.closed.insert(worker.session)
+        #expect(cluster.ask("CLIENT KILL TYPE normal\r\n", client) == ":1\r\n")
+        #expect(cluster.expect(":0\r\n", to: "SKEIN.MERGE 1 2\r\n", client) == nil)
+        try #require(reach([3], cluster))
+        process.engine.close(worker.session)
+        #expect(cluster.ask("RPUSH jobs job\r\n", client) == ":1\r\n")
+        #expect(cluster.ask("LLEN jobs\r\n", client) == ":1\r\n")
+    }
+
     @Test func `says why it is impossible`() throws {
         let cluster = try EngineCluster.formed(groups: 3)
         let client = try cluster.open(0)
