@@ -18,6 +18,9 @@ public enum Lane {
 
 /// One connection to a peer, as the engine sees it.
 public struct PeerLink: ~Copyable {
+    /// The backlog of requests and short replies that ordinary load can cause.
+    private static let uncountedBytes = 8 << 20
+
     public let id: LinkID
     /// The peer that this node dialed; nil when the peer dialed.
     public let dialed: NodeID?
@@ -253,7 +256,7 @@ public struct PeerLink: ~Copyable {
 
     /// Unsent bytes of the replies to the peer's clients. Short ones count only when they pile up, since they share their
     /// lane with requests.
-    var replyBytes: Int { bulk.byteCount + max(0, client.bytes.count - (8 << 20)) }
+    var replyBytes: Int { bulk.byteCount + max(0, client.bytes.count - Self.uncountedBytes) }
 
     /// Whether any frames or bulk replies are waiting for space in a window.
     var hasWaiting: Bool {

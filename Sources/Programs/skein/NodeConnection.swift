@@ -217,7 +217,7 @@ final class NodeConnection {
         } while count < 0 && errno == EINTR
         guard count > 0 else {
             guard count == 0 || errno == ECONNRESET else {
-                throw ConnectionError("the node does not answer")
+                throw ConnectionError("the node does not reply")
             }
             let advice = tls == nil && !hasReceived ? "; \(tlsAdvice)" : ""
             throw ConnectionError("the node closed the connection\(advice)", isDisconnect: true)
