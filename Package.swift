@@ -316,7 +316,7 @@ let targets: [Target] = [
     program(
         "skein-admin", at: "Sources/Programs/skein",
         [
-            "Access", "ObjectStorage", "Replay", "Replication", "Search", "Tenants", "Tiering",
+            "ObjectStorage", "Replay", "Replication", "Search", "Tenants", "Tiering",
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
             "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", "Verification", arguments,

@@ -247,12 +247,49 @@ def own_password_stays_until_the_primary_sets_one(site):
         catch_up(writer, reader)
         client = site.client(standby.port)
         same([client("PING").split()[0], client("AUTH own"), client("AUTH app secret")], ["NOAUTH", "OK", "OK"], command)
-    assert "NOPERM" in reader("KEYS *")
+    same(reader("KEYS mark"), [b"mark"])
     same([writer("ACL SETUSER default >theirs"), writer("AUTH theirs")], ["OK", "OK"])
     wait(lambda: site.client(standby.port)("AUTH theirs") == "OK", "the primary's password applies")
     assert "WRONGPASS" in site.client(standby.port)("AUTH own")
     same(writer("CONFIG", "SET", "requirepass", ""), "OK")
     wait(lambda: site.client(standby.port)("PING") == "PONG", "the password is removed")
+
+
+@trial
+def own_users_stay_until_the_primary_requires_a_login(site):
+    _, standby, writer, reader = pair(site)
+    for command in "ACL SETUSER admin on >own ~* &* +@all", "AUTH admin own", "ACL SETUSER default off":
+        same(reader(command), "OK")
+    for words, users in [(["ACL SETUSER app on >secret"], b"admin app default"), (["CONFIG", "SET", "requirepass", ""], b"admin app default"),
+                         (["ACL DELUSER app"], b"admin default")]:
+        assert not isinstance(writer(*words), Error)
+        catch_up(writer, reader)
+        same([site.client(standby.port)("PING").split()[0], reader("ACL USERS")], ["NOAUTH", users.split()], words)
+        # The next follower must know which users are the standby's own.
+        os.kill(helpers(standby)[0], signal.SIGKILL)
+    same(writer("CONFIG SET requirepass theirs"), "OK")
+    wait(lambda: site.client(standby.port)("AUTH theirs") == "OK", "the primary's password applies")
+    assert "WRONGPASS" in site.client(standby.port)("AUTH admin own")
+
+
+@trial
+def own_restrictions_cannot_be_bypassed(site):
+    _, standby, writer, reader = pair(site)
+    for command in "ACL SETUSER admin on >own ~* &* +@all", "AUTH admin own", "ACL SETUSER default -@all":
+        same(reader(command), "OK")
+    for command in "ACL SETUSER guest on nopass ~* +@all", "ACL SETUSER admin on >theirs", "ACL DELUSER admin":
+        assert not isinstance(writer(command), Error)
+        catch_up(writer, reader)
+        client = site.client(standby.port)
+        same([client(line).split()[0] for line in ("GET mark", "AUTH guest any", "AUTH admin own")], ["NOPERM", "WRONGPASS", "OK"], command)
+
+
+@trial
+def own_anonymous_clients_need_the_primarys_password(site):
+    _, _, writer, reader = pair(site)
+    catch_up(writer, reader)
+    same(writer("CONFIG SET requirepass theirs"), "OK")
+    wait(lambda: "NOAUTH" in reader("PING"), "the client must log in", 10)
 
 
 @trial

@@ -156,7 +156,9 @@ extension Gatekeeper {
             !login.isStrict || Self.stillAccepts(user, login.proof)
         else { return false }
         switch login.proof {
-        case .openDoor where anonymous == nil, .nothing(isProvisional: true) where anonymous == nil:
+        // A standby's password comes from its primary, and so may be older than the connection.
+        case .openDoor where anonymous == nil, .nothing(isProvisional: true) where anonymous == nil,
+            .nothing where anonymous == nil && context.configuration.isStandby:
             if isBlocked { return false }
             setUser(nil, .openDoor, of: &login, context)
         default: login.set(user)

@@ -94,7 +94,7 @@ extension Engine {
         case ("promote", 2):
             try Self.require(
                 record.phase != .superseded, "ERR Too late: another cluster was promoted")
-            try Self.require(!record.isPromoting, "ERR A promotion is already in progress")
+            try Self.require(!record.isPromoting, "INPROG A promotion is already in progress")
             record.isPromoting = true
             return ([StandbyRecord.key: record.encoded], 0)
         case ("begin", 2):
@@ -106,7 +106,7 @@ extension Engine {
             return (values, Int(nextImportID))
         case ("adopt", 2...) where request.count.isMultiple(of: 2):
             try requireCurrentFollower(index)
-            return (try Self.settings(adopting: request), 0)
+            return (try settings(adopting: request), 0)
         case ("report", 3):
             try requireCurrentFollower(index)
             return (try settings(reporting: request.arguments[2]), 0)
@@ -130,22 +130,30 @@ extension Engine {
         return values
     }
 
-    private static func settings(adopting request: NodeRequest) throws(SettingsRefusal) -> Settings
-    {
-        var values: Settings = [:]
+    private func settings(adopting request: NodeRequest) throws(SettingsRefusal) -> Settings {
+        var offered: Settings = [:]
         for at in stride(from: 2, to: request.count, by: 2) {
-            let (name, value) = (request.word(at), request.arguments[at + 1])
-            if name == Membership.usersKey {
-                // Every node would stop at users that it cannot read.
-                try require(
-                    (try? UserTable(decoding: value)) != nil,
-                    "ERR The primary's users need a newer program")
-            } else if Directive.named(name)?.change != .clusterWide || ownDirectives.contains(name)
-            {
-                continue
-            }
-            values[name] = value
+            offered[request.word(at)] = request.arguments[at + 1]
         }
+        var values = offered.filter {
+            Directive.named($0.key)?.change == .clusterWide && !Self.ownDirectives.contains($0.key)
+        }
+        guard let encoded = offered[Membership.usersKey] else { return values }
+        var users = StandbyUsers(
+            table: context.access.users,
+            adopted: membership.map?.settings.values[Membership.adoptedUsersKey] ?? [])
+        do {
+            let primary = try UserTable(decoding: encoded)
+            try users.adopt(primary)
+            if primary.anonymous != nil, users.table.anonymous == nil {
+                values["requirepass"] = nil
+            }
+        } catch {
+            // Every node would stop at users that it cannot read.
+            throw SettingsRefusal(error: "ERR The primary's users need a newer program")
+        }
+        values[Membership.usersKey] = users.table.encoded
+        values[Membership.adoptedUsersKey] = users.adopted
         return values
     }
 

@@ -19,6 +19,8 @@ extension Membership {
     public static let endedImportKey = "import-ended"
     /// The same for `AccessState.tokenKey`.
     public static let tokenKey = "token-key"
+    /// The same for the fingerprints of the users that a standby has adopted from its primary.
+    public static let adoptedUsersKey = "standby-users"
 
     // MARK: Adopting
 
@@ -36,7 +38,7 @@ extension Membership {
                     context.access.importID = UInt32(value.span.text) ?? 0
                 } else if name == Self.endedImportKey {
                     context.access.endedImportID = UInt32(value.span.text) ?? 0
-                } else if name != StandbyRecord.key {
+                } else if name != StandbyRecord.key, name != Self.adoptedUsersKey {
                     try context.configuration.set([name, value.span.text])
                 }
             } catch {

@@ -50,7 +50,7 @@ struct Promote: ParsableCommand {
         let node = try member.connect()
         do {
             try node.call(["SKEIN.STANDBY", "PROMOTE"])
-        } catch let error as ConnectionError where error.description.hasSuffix("in progress") {
+        } catch let error as ConnectionError where error.description.hasPrefix("INPROG") {
             complain("waiting: a promotion is already in progress")
         }
         return try settingsVersion(of: node)

@@ -1,5 +1,3 @@
-import Access
-import Administration
 import Archive
 import Archiving
 import Cluster
@@ -85,25 +83,9 @@ final class StandbyCopy {
 
     private func write(_ settings: ClusterSettings) throws {
         guard settings.version != settingsVersion else { return }
-        var values = settings.values
-        if values["requirepass"] == nil, let users = values["users"] {
-            values["users"] = try keepingDefaultPasswords(in: users)
-        }
-        let pairs: Words = values.flatMap { [Array($0.key.utf8), $0.value] }
+        let pairs: Words = settings.values.flatMap { [Array($0.key.utf8), $0.value] }
         try target.perform([words("SKEIN.STANDBY", "ADOPT") + pairs])
         settingsVersion = settings.version
-    }
-
-    /// All users are one setting. So any ACL SETUSER on a primary without a password would remove the standby's.
-    private func keepingDefaultPasswords(in encoded: [UInt8]) throws -> [UInt8] {
-        // The node refuses users that cannot be decoded, and says why.
-        guard var users = try? UserTable(decoding: encoded), users.anonymous != nil else {
-            return encoded
-        }
-        let own = try NodeReply(try target.perform([words("ACL", "GETUSER", "default")])[0])
-        let digests = own.pairs.first { $0.name == "passwords" }?.value.elements ?? []
-        try users.set(User.defaultName, digests.map { Array("#\($0.string)".utf8) })
-        return users.encoded
     }
 
     private func write(_ catalog: IndexCatalog) throws {
