@@ -57,7 +57,11 @@ extension NodeHost {
         }
         if engine.outbox.releasesMemory { skein_release_memory() }
         if engine.wantsToExpand { prepareExpansion() }
-        if let reason = engine.outbox.exit { stop(reason) }
+        switch engine.outbox.exit {
+        case .shutdown: clients.closeGracefully { [unowned self] in stop(.shutdown) }
+        case let reason?: stop(reason)
+        case nil: break
+        }
     }
 
     private func tellLines() {

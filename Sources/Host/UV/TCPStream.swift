@@ -130,6 +130,15 @@ public final class TCPStream: Handle {
             socklen_t(MemoryLayout<UInt32>.size))
     }
 
+    /// Whether bytes wait in the queue or in the kernel's send buffer, and can still be sent.
+    public var hasUnsentBytes: Bool {
+        // SIOCOUTQNSD, from linux/sockios.h.
+        let request: UInt = 0x894B
+        var count: Int32 = 0
+        return queuedBytes > 0
+            || ioctl(descriptor, request, &count) == 0 && count > 0 && peerAddress != nil
+    }
+
     /// The socket's own address.
     public var localAddress: Address? {
         Address.reading { uv_tcp_getsockname(pointer(), $0, $1) }

@@ -23,7 +23,7 @@ protocol ClientConnection: AnyObject {
     func flush() -> Bool
     func setPaused(_ isPaused: Bool)
     func refuse(_ line: String)
-    func leave()
+    func leave(_ token: LingeringSockets.Token)
     func end()
 }
 

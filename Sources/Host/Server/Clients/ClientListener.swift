@@ -33,6 +33,10 @@ final class ClientListener {
     private var connections: [(any ClientConnection)?] = []
     /// Empty with `io-threads 1`.
     private var threads: [IOThread] = []
+    private var sessionCount = 0
+    private let lingering = LingeringSockets()
+    /// Set once the node has begun to exit.
+    private var exitTimer: Timer?
 
     init(_ host: NodeHost, _ listeners: [(port: ClientPort, listener: TCPListener)]) throws(UVError)
     {
@@ -102,12 +106,16 @@ final class ClientListener {
             connection.refuse(Self.protectedModeText)
             return false
         }
+        guard hasFreeDescriptor else {
+            connection.refuse(Self.fullText)
+            return false
+        }
         let session = host.engine.open(
             address: origin.address.description, local: origin.local,
             descriptor: origin.descriptor, isInClusterMode: origin.port.isInClusterMode,
             isSecure: origin.port.isSecure, now: SystemClock.reading())
         guard let session else {
-            connection.refuse("-ERR max number of clients reached\r\n")
+            connection.refuse(Self.fullText)
             return false
         }
         if configuration.tls.userField == .cn, let certificateName {
@@ -121,7 +129,18 @@ final class ClientListener {
         }
         invariant(connections[index] == nil, "a session index given out twice")
         connections[index] = connection
+        sessionCount += 1
         return true
+    }
+
+    /// `maxclients` does not count lingering sockets, which must not take the descriptors of the log and the peers.
+    private var hasFreeDescriptor: Bool {
+        guard lingering.count > 0 else { return true }
+        let configuration = host.engine.configuration
+        let limit = DescriptorLimit.clientsMax(
+            ioThreads: configuration.ioThreads, engine: configuration.storage.engine)
+        // At the limit itself, the engine may still make space by evicting a client without a login.
+        return sessionCount + lingering.count <= limit
     }
 
     private func connection(of session: SessionID) -> (any ClientConnection)? {
@@ -143,7 +162,7 @@ final class ClientListener {
         guard let connection = connection(of: session) else { return }
         let isOpen = connection.flush()
         forget(session)
-        if isOpen { connection.leave() } else { connection.end() }
+        if isOpen { connection.leave(.init(lingering)) } else { connection.end() }
     }
 
     /// Stops or resumes reading when the engine's input limit for this client is reached or has
@@ -161,6 +180,7 @@ final class ClientListener {
 
     private func forget(_ session: SessionID) {
         connections[Int(session.index)] = nil
+        sessionCount -= 1
         host.engine.close(session)
     }
 
@@ -169,14 +189,31 @@ final class ClientListener {
         for thread in threads { thread.endTurn() }
     }
 
+    /// Stops accepting clients and closes all sessions. Calls `completion` when their output is sent, or after
+    /// `exitLingerTime`. Only the first call counts.
+    func closeGracefully(then completion: @escaping () -> Void) {
+        guard exitTimer == nil else { return }
+        for (_, listener) in listeners { listener.close() }
+        for case let connection? in connections { close(connection.session) }
+        endTurn()
+        let deadline = bootInstant() + ServerLimits.exitLingerTime
+        exitTimer = Timer(host.loop) { [lingering] in
+            if lingering.count == 0 || bootInstant() >= deadline { completion() }
+        }
+        exitTimer?.start(after: .milliseconds(2), every: .milliseconds(2))
+        if lingering.count == 0 { completion() }
+    }
+
     /// Closes all listeners and connections, and ends the I/O threads, at the end of the process.
     func closeAll() {
+        exitTimer?.close()
         for (_, listener) in listeners { listener.close() }
         for connection in connections { connection?.end() }
         connections = []
         for thread in threads { thread.stop() }
     }
 
+    private static let fullText = "-ERR max number of clients reached\r\n"
     private static let protectedModeText = """
         -DENIED Skein is running in protected mode: it has no password, so only clients on this \
         machine are served. To be reached from elsewhere, set protected-mode no in the \

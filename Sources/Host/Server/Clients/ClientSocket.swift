@@ -53,7 +53,7 @@ extension ClientSocket {
     }
 
     func streamWrote(_: TCPStream) {
-        if linger == nil { queueShrank() } else if stream.queuedBytes == 0 { end() }
+        if linger == nil { queueShrank() } else if !stream.hasUnsentBytes { end() }
     }
 
     func stream(_: TCPStream, failed _: UVError) {
@@ -69,13 +69,20 @@ extension ClientSocket {
         end()
     }
 
-    /// Closes the connection after its queue is written, or after `lingerTime`. The engine has
+    /// Closes the connection after its output is sent, or after `lingerTime`. The engine has
     /// already closed the session.
-    func leave() {
+    ///
+    /// The kernel's send buffer counts too: input for a closed socket causes a reset, which discards that buffer.
+    func leave(_ token: LingeringSockets.Token) {
         stream.pauseReading()
-        guard stream.queuedBytes > 0 else { return end() }
-        linger = Timer(stream.loop) { [unowned self] in end() }
-        linger?.start(after: ServerLimits.lingerTime)
+        guard stream.hasUnsentBytes else { return end() }
+        let deadline = bootInstant() + ServerLimits.lingerTime
+        linger = Timer(stream.loop) { [self] in
+            withExtendedLifetime(token) {
+                if !stream.hasUnsentBytes || bootInstant() >= deadline { end() }
+            }
+        }
+        linger?.start(after: ServerLimits.lingerPoll, every: ServerLimits.lingerPoll)
     }
 
     /// Closes the connection at once.

@@ -145,7 +145,7 @@ private final class ThreadedConnection: ClientConnection {
     func start(_ settings: SocketSettings) { thread.send(.start(settings), to: number) }
     func setPaused(_ isPaused: Bool) { thread.send(.setPaused(isPaused), to: number) }
     func refuse(_ line: String) { finish(with: .refuse(line)) }
-    func leave() { finish(with: .leave) }
+    func leave(_ token: LingeringSockets.Token) { finish(with: .leave(token)) }
     func end() { finish(with: .end) }
 
     private func finish(with action: IOCommand.Action) {

@@ -16,7 +16,8 @@ enum IOCommand: Sendable {
         case writeMoved(Monitor<ByteBuffer>)
         case setPaused(Bool)
         case refuse(String)
-        case leave, end
+        case leave(LingeringSockets.Token)
+        case end
     }
 }
 
@@ -119,7 +120,7 @@ private final class WorkerSocket: ClientSocket {
             if !hasInputEnded { setPaused(isPaused) }
             return
         case .refuse(let line): refuse(line)
-        case .leave: if !stream.isClosing { leave() }
+        case .leave(let token): if !stream.isClosing { leave(token) }
         case .end: end()
         }
         worker.sockets[number] = nil
