@@ -73,9 +73,10 @@ extension Clients {
         sessions.remove(session)
     }
 
-    /// Ends the waits of the blocked clients whose connections close at the end of this turn. Call it before the turn's
+    /// Ends the waits of the blocked clients whose connections are draining or closing. Call it before the turn's
     /// writes are routed, or the elements that they push would be popped for these clients, and lost.
-    public mutating func abandonWaitsOfClosing(_ router: inout Router) {
+    public mutating func endWaitsOfClosing(_ router: inout Router, _ context: inout NodeContext) {
+        endWaitsOfDraining(&router, &context)
         for at in sessions.flushing.indices { abandonWaitIfClosing(sessions.flushing[at], &router) }
         for at in dispatcher.dropped.indices {
             abandonWaitIfClosing(dispatcher.dropped[at], &router)
@@ -127,6 +128,7 @@ extension Clients {
     mutating func dismissClients(_ context: borrowing NodeContext) {
         guard context.cluster.isExpelled, !hasDismissedClients else { return }
         hasDismissedClients = true
+        if dispatcher.pause.departure != nil { endPause() }
         for index in sessions.openIndices where !sessions[index].isClosing {
             switch sessions[index].info.lastCommand.map({ CommandTable.all[$0].scope }) {
             case .node(.forget), .node(.nodes): continue
@@ -144,7 +146,7 @@ extension Clients {
         guard sessions[index].input.hasEnded, !sessions[index].isClosing,
             sessions[index].isDone || sessions[index].input.isPostponed
         else { return }
-        sessions.closeAfterFlush(index)
+        drain(index, &context)
         context.hasMoreWork = true
     }
 

@@ -280,6 +280,7 @@ public struct Clients: ~Copyable {
         pushTraces(&context)
         deliverPushes(&context)
         boundClientMemory(&context)
+        sessions.closeDrained(now: context.now.boot)
         for at in sessions.flushing.indices {
             let session = sessions.flushing[at]
             guard let index = sessions.index(of: session) else { continue }
@@ -329,7 +330,7 @@ public struct Clients: ~Copyable {
         min(
             min(dispatcher.waiting.deadline, dispatcher.bus.nextDeadline(context)),
             min(
-                dispatcher.pause.deadline,
+                min(dispatcher.pause.deadline, sessions.drainDeadline),
                 min(dispatcher.consumers.deadline, dispatcher.gate.nextDeadline(context))))
     }
 

@@ -27,7 +27,7 @@ extension Engine {
         clients.endLeaseReads(leasesHold: leasesHold, &context)
         clients.confirmSubscriptions(&context)
         runReady(mayRead: false)
-        clients.abandonWaitsOfClosing(&router)
+        clients.endWaitsOfClosing(&router, &context)
         if router.isCoordinatorDue {
             groups.replicas.withReads { clients.runCoordinator(&router, &$0, &context) }
         }
@@ -167,6 +167,8 @@ extension Engine {
                 clients.linkDown(peer)
                 groups.forget(peer: peer)
                 router.linkChanged(peer, context)
+            case .prepareRemoval:
+                clients.prepareDeparture(within: context.configuration.requestTimeout, &context)
             case .mute:
                 for group in groups.replicas.ids {
                     groups.replicas[group].mute(now: context.now.boot)
@@ -391,6 +393,11 @@ extension Engine {
         self.shutdown.synced(upTo: groups.wal.durableBatch, now: context.now.boot)
     }
 
+    private var mayExit: Bool {
+        self.shutdown.mayExit
+            && (self.shutdown.isLate(now: context.now.boot) || !clients.hasWritesInFlight)
+    }
+
     /// Fills the outbox, and decides when the next turn is due.
     private mutating func flush() {
         clients.flush(into: &outbox, &peers, &context)
@@ -400,7 +407,7 @@ extension Engine {
         context.diagnostics.takeLines(into: &outbox.lines, now: context.now)
         if let fatal = context.diagnostics.fatal {
             outbox.exit = .fatal(fatal)
-        } else if context.isShuttingDown, self.shutdown.mayExit || membership.state == .empty {
+        } else if context.isShuttingDown, mayExit || membership.state == .empty {
             outbox.exit = .shutdown
         }
         let backpressure = groups.writeBackpressure(context)

@@ -228,13 +228,14 @@ public struct Engine: ~Copyable {
         settle()
     }
 
-    /// Asks the node to stop. It transfers its leaderships first, which takes at most a second.
+    /// Asks the node to stop. It first transfers its leaderships and finishes the writes in flight, which takes at most a second.
     public mutating func shutdown(now: ClockReading) {
         guard !context.isShuttingDown else { return }
         context.now = now
         context.isShuttingDown = true
         context.hasMoreWork = true
         self.shutdown.begin(now: now.boot, slack: context.liveness.slack)
+        clients.prepareDeparture(within: Shutdown.pause, &context)
         context.log(.notice, "shutdown")
     }
 

@@ -1,9 +1,11 @@
 internal import Bytes
 
-/// Graceful shutdown: the node transfers its leaderships, logs a stop record, and exits once the record is durable or
-/// `timeMax` has passed.
+/// Graceful shutdown: the node transfers its leaderships, logs a stop record, and exits once the record is durable and
+/// its clients' writes in flight have their replies, or once `timeMax` has passed.
 struct Shutdown {
     private static let timeMax = Interval.seconds(1)
+    /// How long new writes are held: beyond the latest `deadline`.
+    static let pause = timeMax + timeMax + timeMax
 
     /// When to exit in any case; nil until the node is asked to stop.
     private(set) var deadline: Instant?

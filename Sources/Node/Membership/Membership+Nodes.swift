@@ -22,6 +22,9 @@ internal import Replication
 ///
 /// A node id is never reused. So a promise or a vote can never be attributed to the wrong node.
 extension Membership {
+    /// How long a leaving node keeps its links after its last keys have gone, so that it can drain its clients.
+    private static let removalGrace = Interval.milliseconds(500)
+
     /// Adopts a newer map.
     mutating func changeNodes(
         to next: ClusterMap, _ encoded: [UInt8], _ peers: inout Peers, _ context: inout NodeContext
@@ -33,6 +36,11 @@ extension Membership {
         if own.isLeaving, map?.member(own.id)?.isLeaving == false {
             context.log(
                 .warning, "leaving node=\(own.id) reason=\"it is being removed from the cluster\"")
+        }
+        for member in next.members
+        where next.hasVacated(member.id) && map?.hasVacated(member.id) != true {
+            vacatedAt = context.now.boot
+            if member.id == own.id { orders.append(.prepareRemoval) }
         }
         for member in next.members where map?.member(member.id) == nil {
             context.log(
@@ -223,7 +231,13 @@ extension Membership {
         for member in map.members where member.isLeaving {
             isAnyLeaving = true
             let node = NodeID(member.id)
-            if !isMember(node, of: .system, control.replicas), !map.placesReplicas(on: node.raw) {
+            guard map.hasVacated(member.id) else { continue }
+            if let link = peers.links.index(to: node),
+                context.now.boot < vacatedAt + context.liveness.scaled(Self.removalGrace)
+            {
+                // The system group may have dropped the node before it saw this map committed.
+                tellMap(link, &peers)
+            } else if !isMember(node, of: .system, control.replicas) {
                 proposeNodes(.remove(member.id), &control, &peers, &context)
             }
         }
@@ -282,5 +296,12 @@ extension Expulsion {
         case .rolledBack:
             "this node's data directory is an old copy, so the node has forgotten later votes; empty it, and the node joins again with a new node id"
         }
+    }
+}
+
+extension ClusterMap {
+    /// Whether the node is leaving, and no data group has a replica on it any more.
+    fileprivate func hasVacated(_ node: UInt16) -> Bool {
+        member(node)?.isLeaving == true && !placesReplicas(on: node)
     }
 }

@@ -32,6 +32,8 @@ public struct Membership: ~Copyable {
         /// A peer is connected (again): whatever was in flight to it is lost.
         case linkUp(NodeID)
         case linkDown(NodeID)
+        /// This node is leaving and holds no more keys, so it will be expelled in a moment.
+        case prepareRemoval
         /// This node was expelled: its replicas stop participating.
         case mute
         /// The replicas may vote again, because they have caught up or this node has stopped waiting to catch up.
@@ -55,6 +57,8 @@ public struct Membership: ~Copyable {
     var leadsTooMany = true
     /// The groups that this node is to hand to a better region, as of the last check.
     var leaderReturns: [GroupID: LeaderReturn] = [:]
+    /// When this node last learned that a leaving node holds no more keys.
+    var vacatedAt = Instant(nanoseconds: .min)
     /// The version of the system group's map that this node examined last.
     var examinedVersion = 0
     var orders: [Order] = []

@@ -1,5 +1,7 @@
 import Bytes
 import Configuration
+import PeerProtocol
+import Peers
 import Testing
 
 @testable import Engine
@@ -105,6 +107,7 @@ import Testing
         node.endTurn()
         // Within one turn, the reply to PING is discarded, and the reply to INCR arrives.
         if isKilled {
+            node.engine.outputQueued(1, for: client, now: node.now)
             node.send("CLIENT KILL TYPE normal\r\n", other)
         } else {
             node.engine.outputQueued(1001, for: client, now: node.now)
@@ -172,6 +175,38 @@ import Testing
         cluster.send(String(repeating: "GETEX k\r\n", count: 500), greedy)
         #expect(cluster.ask("GETDEL k\r\n", other).utf8.count == 100_011)
         #expect(cluster.isClosed(greedy))
+    }
+
+    /// A snapshot may replace the entry there, so the follower cannot count on its own replica.
+    @Test func `the leader relays a reply to a follower that lacks the entry`() throws {
+        let cluster = try EngineCluster.formed()
+        let follower = cluster.follower()
+        let (client, job) = (try cluster.open(follower), String(repeating: "j", count: 10_000))
+        #expect(cluster.ask(command("RPUSH", "jobs", job), client) == ":1\r\n")
+        cluster.replace = { frame, _, to in
+            to == follower && (try? PeerFrame(in: frame.span))?.kind == .raft ? nil : frame
+        }
+        #expect(cluster.ask("LPOP jobs\r\n", client).utf8.count == 10_010)
+    }
+
+    @Test func `replies to a peer that reads nothing stay within the budget`() throws {
+        let cluster = try EngineCluster(nodes: 2, groups: 1, seed: 0) {
+            $0.replicationFactor = 1
+            $0.maxMemoryClients = .bytes(16 << 20)
+        }
+        try #require(cluster.run { cluster.leader() != nil })
+        cluster.run(milliseconds: 500)
+        let leader = try #require(cluster.leader())
+        let process = try #require(cluster.nodes[leader].process)
+        let value = String(repeating: "v", count: 100_000)
+        #expect(cluster.ask(command("SET", "k", value), try cluster.open(leader)) == "+OK\r\n")
+        for wire in cluster.wires { process.engine.outputQueued(8 << 20, for: wire.link) }
+        for _ in 0..<40 {
+            for _ in 0..<10 { cluster.send("GETEX k\r\n", try cluster.open(1 - leader)) }
+            cluster.run(milliseconds: 3)
+        }
+        let queued = process.engine.peers.longReplyBytes
+        #expect((15 << 20...20 << 20).contains(queued))
     }
 
     @Test func `a killed client's memory is free at once`() throws {

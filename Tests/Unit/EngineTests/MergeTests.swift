@@ -72,6 +72,8 @@ import Testing
         #expect(cluster.ask("BLPOP jobs 0\r\n", worker) == "")
         // This defers the close. A node that lags can remove the group in the very turn of the kill.
         process.closed.insert(worker.session)
+        // A client that is behind in reading is not drained.
+        process.engine.outputQueued(1, for: worker.session, now: cluster.now)
         #expect(cluster.ask("CLIENT KILL TYPE normal\r\n", client) == ":1\r\n")
         #expect(cluster.expect(":0\r\n", to: "SKEIN.MERGE 1 2\r\n", client) == nil)
         try #require(reach([3], cluster))

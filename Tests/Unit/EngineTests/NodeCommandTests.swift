@@ -303,7 +303,8 @@ import Testing
         #expect(seen == 100 * (100_000 + 11))
     }
 
-    @Test func `a client that is killed in the turn of its reads gets nothing more`() throws {
+    @Test(arguments: [false, true])
+    func `a killed client gets no reply that relied on an expired lease`(isBehind: Bool) throws {
         let cluster = try EngineCluster.formed()
         let leader = cluster.leader()!
         let engine = cluster.nodes[leader].process!
@@ -317,10 +318,12 @@ import Testing
         cluster.send("GET a\r\n", victim)
         cluster.step()
         cluster.send("GET a\r\nGET a\r\n", victim)
+        if isBehind { engine.engine.outputQueued(1, for: victim.session, now: cluster.now) }
         cluster.send("CLIENT KILL ID \(id)\r\n", killer)
         cluster.now.boot = cluster.now.boot + .seconds(2)
         engine.engine.endTurn(now: cluster.now)
-        #expect(engine.engine.output(of: victim.session) == 0)
+        #expect(
+            engine.engine.output(of: victim.session) == (isBehind ? 0 : "$1\r\n1\r\n".utf8.count))
         #expect(engine.engine.outbox.sessionsToClose.contains(victim.session))
     }
 

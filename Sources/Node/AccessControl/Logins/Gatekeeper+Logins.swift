@@ -143,9 +143,9 @@ extension Gatekeeper {
 
     /// Gives the connection the current version of its user, or takes it away. Returns false if it must be closed.
     ///
-    /// - Parameter isBlocked: it waits in a blocking command, and so cannot log in again.
+    /// - Parameter isBusy: it is blocked or has writes in flight, and so cannot log in again before their replies.
     public mutating func renew(
-        _ login: inout Login, isBlocked: Bool, _ context: borrowing NodeContext
+        _ login: inout Login, isBusy: Bool, _ context: borrowing NodeContext
     ) -> Bool {
         let anonymous = context.access.users.anonymous
         guard let name = login.user?.name else {
@@ -159,7 +159,7 @@ extension Gatekeeper {
         // A standby's password comes from its primary, and so may be older than the connection.
         case .openDoor where anonymous == nil, .nothing(isProvisional: true) where anonymous == nil,
             .nothing where anonymous == nil && context.configuration.isStandby:
-            if isBlocked { return false }
+            if isBusy { return false }
             setUser(nil, .openDoor, of: &login, context)
         default: login.set(user)
         }

@@ -18,10 +18,10 @@ extension Clients {
         for index in sessions.openIndices
         where !sessions[index].isClosing && !sessions[index].login.isBuiltIn {
             let former = sessions[index].login.user
-            let isBlocked = sessions[index].pipeline.isBlocked
-            guard dispatcher.gate.renew(&sessions[index].login, isBlocked: isBlocked, context)
+            let isBusy = sessions[index].pipeline.isBlocked || sessions[index].awaitsWrites
+            guard dispatcher.gate.renew(&sessions[index].login, isBusy: isBusy, context)
             else {
-                revoke(index, context)
+                revoke(index, mayDrain: !hasStream(index, targets), &context)
                 continue
             }
             if former != nil, sessions[index].isUnauthenticated { sessions[index].endTransaction() }
@@ -29,7 +29,7 @@ extension Clients {
             let user = sessions[index].login.user.flatMap { $0.rules.isEnabled ? $0 : nil }
             guard let user else {
                 if hasStream(index, targets) {
-                    revoke(index, context)
+                    revoke(index, &context)
                 } else {
                     denyBlockedCommand(index, &router, &context)
                 }
@@ -40,7 +40,7 @@ extension Clients {
             if isTracking && !user.mayReadAllKeys(of: former ?? user)
                 || streamCommands(index).contains(where: { user.denial(of: $0) != nil })
             {
-                revoke(index, context)
+                revoke(index, &context)
             } else if sessions[index].pipeline.isBlocked,
                 user.denial(of: sessions[index].pipeline.blockedIn) != nil
             {
@@ -57,7 +57,7 @@ extension Clients {
         let targets = dispatcher.consumers.tracker.redirectTargets
         for index in sessions.openIndices
         where hasStream(index, targets) || sessions[index].pipeline.isBlocked {
-            revoke(index, context)
+            revoke(index, &context)
         }
         wakeBlocked()
         context.hasMoreWork = true
@@ -94,11 +94,14 @@ extension Clients {
     }
 
     /// Closes a connection after the replies that it has. A client that is changing the users gets that reply first.
-    private mutating func revoke(_ index: Int, _ context: borrowing NodeContext) {
+    ///
+    /// - Parameter mayDrain: whether it also gets the replies to its writes in flight. A stream would go on meanwhile.
+    private mutating func revoke(_ index: Int, mayDrain: Bool = false, _ context: inout NodeContext)
+    {
         guard !sessions[index].isClosing else { return }
         dispatcher.gate.revoke(sessions[index].audited, &sessions[index].login, context)
         sessions[index].pipeline.closesAfterCommand = sessions[index].pipeline.changesSettings
         guard !sessions[index].pipeline.changesSettings else { return }
-        sessions.closeAfterFlush(index)
+        if mayDrain { drain(index, &context) } else { sessions.closeAfterFlush(index) }
     }
 }

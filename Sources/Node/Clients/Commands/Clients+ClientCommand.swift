@@ -50,7 +50,7 @@ extension Clients {
         case .unblock:
             return unblock(index, request, &router, &context)
         case .pause: error = pause(request, context)
-        case .unpause: endPause()
+        case .unpause: unpause()
         // `redirect` asks for redirects to the primary, and every node acts as one.
         case .capabilities:
             if request.word(2) == Migration.capability(of: context) { return quit(index, &context) }
@@ -96,7 +96,7 @@ extension Clients {
     }
 
     /// Whether CLIENT PAUSE is holding writes.
-    public var isPaused: Bool { dispatcher.pause.isActive }
+    public var isPaused: Bool { dispatcher.pause.isActive && dispatcher.pause.departure == nil }
 
     /// `CLIENT IMPORT-SOURCE id | ON | OFF`. ON joins the current import. Returns the error, if any.
     private mutating func setImport(
@@ -161,6 +161,13 @@ extension Clients {
         return nil
     }
 
+    /// CLIENT UNPAUSE. It does not end the pause of a departing node.
+    private mutating func unpause() {
+        let departure = dispatcher.pause.departure
+        endPause()
+        if let departure { dispatcher.pause.beginDeparture(until: departure) }
+    }
+
     /// CLIENT REPLY: OFF and SKIP themselves get no reply.
     private mutating func replyMode(
         _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
@@ -198,6 +205,8 @@ extension Clients {
     private func matching(_ filter: ClientFilter, askedBy index: Int, now: Instant) -> [Int] {
         sessions.openIndices.filter { other in
             if filter.skipsCaller, other == index { return false }
+            // As in Redis, a killed client is gone at once.
+            if sessions[other].lists.isDraining { return false }
             return filter.includes(
                 sessions[other], flags: dispatcher.flagLetters(of: sessions[other]), now: now)
         }
@@ -212,7 +221,7 @@ extension Clients {
             let address = request.text(2)
             guard
                 let victim = sessions.openIndices.first(where: {
-                    sessions[$0].info.address == address
+                    sessions[$0].info.address == address && !sessions[$0].lists.isDraining
                 })
             else { return reply(index, "ERR No such client", &context) }
             let step = reply(index, &context) { $0.ok() }
@@ -229,11 +238,13 @@ extension Clients {
         return step
     }
 
-    /// Closes a connection. A client that kills itself still gets the reply; others get nothing
-    /// more.
+    /// Closes a connection. The client still gets the replies to its writes in flight, unless it has fallen behind in
+    /// reading: then the kill must free its memory.
     private mutating func cutOff(_ victim: Int, by index: Int, _ context: inout NodeContext) {
-        if victim != index { sessions[victim].discardOutput() }
-        sessions.closeAfterFlush(victim)
+        if victim != index, sessions[victim].flow.queuedInHost > 0 {
+            sessions[victim].discardOutput()
+        }
+        drain(victim, &context)
         context.clientMemory.account(&sessions[victim])
     }
 }

@@ -87,6 +87,8 @@ extension Clients {
             guard let index = sessions.index(of: session), !sessions[index].isClosing else {
                 return
             }
+            // A client trusts its cache for as long as it is connected.
+            if sessions[index].lists.isDraining, sessions[index].tracking == nil { return }
             sessions[index].take(push: push)
             if !sessions[index].lists.isPushed {
                 sessions[index].lists.isPushed = true

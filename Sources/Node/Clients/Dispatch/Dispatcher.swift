@@ -73,7 +73,7 @@ struct Dispatcher: ~Copyable {
         var shared = 0
         parser.limits.isUnauthenticated = session.isUnauthenticated
         session.input.isPostponed = false
-        while !session.isClosing, !holdsForOutput(&session, context),
+        while !session.isClosing, !session.lists.isDraining, !holdsForOutput(&session, context),
             parse(&session, &input, &parser, &context)
         {
             let consumed = parser.consumed

@@ -93,6 +93,7 @@ public struct Session: ~Copyable {
         var isReady = false
         var isFlushing = false
         var isPushed = false
+        var isDraining = false
     }
 
     init(
@@ -116,6 +117,11 @@ public struct Session: ~Copyable {
         isSettled
             || pipeline.wait == .replies && pipeline.job == nil
                 && pipeline.inProgress.areReads(mayHaveScripts: readsByScripts)
+    }
+
+    /// Whether a write or a blocking command is in flight, and its reply can still reach the client.
+    var awaitsWrites: Bool {
+        pipeline.inFlight > 0 && !hasOnlyReadsInFlight && !isClosing && !flow.isDiscarding
     }
 
     /// Whether every complete command has its reply and all output is written.

@@ -14,6 +14,8 @@ public struct SessionTable: ~Copyable {
     var ready: [SessionID] = []
     /// Sessions with new output.
     var flushing: [SessionID] = []
+    /// Sessions that close when their writes in flight have their replies, or at a deadline: see `Clients.drain`.
+    private(set) var draining: [(id: SessionID, deadline: Instant)] = []
 
     /// Puts the node into the ids of new clients. Behind a load balancer, CLIENT TRACKING REDIRECT or CLIENT KILL may name a
     /// connection of another node, and must not hit one of this node then.
@@ -90,6 +92,30 @@ public struct SessionTable: ~Copyable {
     mutating func closeAfterFlush(_ index: Int) {
         slots[index].isClosing = true
         markFlushing(index)
+    }
+
+    mutating func beginDraining(_ index: Int, until deadline: Instant) {
+        guard !slots[index].lists.isDraining else { return }
+        slots[index].lists.isDraining = true
+        draining.append((slots[index].id, deadline))
+    }
+
+    /// Closes the draining sessions that have their replies, or have reached their deadlines.
+    mutating func closeDrained(now: Instant) {
+        guard !draining.isEmpty else { return }
+        for entry in exchange(&draining, with: []) {
+            guard let index = index(of: entry.id) else { continue }
+            if slots[index].awaitsWrites, now < entry.deadline {
+                draining.append(entry)
+            } else {
+                closeAfterFlush(index)
+            }
+        }
+    }
+
+    var drainDeadline: Instant {
+        // `reduce` would allocate in debug builds.
+        draining.isEmpty ? .distantFuture : draining.reduce(.distantFuture) { min($0, $1.deadline) }
     }
 
     func checkInvariants() {

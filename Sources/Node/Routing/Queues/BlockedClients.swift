@@ -18,11 +18,14 @@ public struct BlockedClients: ~Copyable {
         case denied
         /// `import-mode` has begun.
         case readOnly
+        /// The connection is draining. As in Redis, the client sees it close, and no reply.
+        case closing
 
         /// The error that the client gets; nil if it gets the command's reply for a timeout.
         public var reply: [UInt8]? {
             switch self {
             case .timeout: nil
+            case .closing: []
             case .unblocked: Array("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n".utf8)
             case .readOnly:
                 Array("-UNBLOCKED the cluster has become read-only (import-mode)\r\n".utf8)
