@@ -178,7 +178,7 @@ extension Engine {
                     groups.replicas[group].scripts.users = context.access.users
                 }
                 clients.configurationChanged(&context)
-                clients.usersChanged(&router, &context)
+                clients.usersChanged(isDefaultAdopted: hasAdoptedDefaultUser, &router, &context)
                 clients.endWaitsIfImporting(&router, &context)
                 membership.announceSettings(&peers, context)
                 clients.wakeBlocked()

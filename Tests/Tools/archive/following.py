@@ -241,7 +241,7 @@ def disconnects_are_reported(site):
 @trial
 def own_password_stays_until_the_primary_sets_one(site):
     _, standby, writer, reader = pair(site)
-    same([reader("CONFIG SET requirepass own"), reader("AUTH own")], ["OK", "OK"])
+    same([reader("CONFIG SET requirepass own"), reader("PING"), reader("AUTH own")], ["OK", "PONG", "OK"])
     for command in "ACL SETUSER app on >secret", "ACL SETUSER default -keys":
         same(writer(command), "OK")
         catch_up(writer, reader)

@@ -143,9 +143,11 @@ extension Gatekeeper {
 
     /// Gives the connection the current version of its user, or takes it away. Returns false if it must be closed.
     ///
-    /// - Parameter isBusy: it is blocked or has writes in flight, and so cannot log in again before their replies.
+    /// - Parameters:
+    ///   - isBusy: it is blocked or has writes in flight, and so cannot log in again before their replies.
+    ///   - isRetroactive: a new password of the default user also applies to connections that were made without one.
     public mutating func renew(
-        _ login: inout Login, isBusy: Bool, _ context: borrowing NodeContext
+        _ login: inout Login, isBusy: Bool, isRetroactive: Bool, _ context: borrowing NodeContext
     ) -> Bool {
         let anonymous = context.access.users.anonymous
         guard let name = login.user?.name else {
@@ -156,9 +158,8 @@ extension Gatekeeper {
             !login.isStrict || Self.stillAccepts(user, login.proof)
         else { return false }
         switch login.proof {
-        // A standby's password comes from its primary, and so may be older than the connection.
         case .openDoor where anonymous == nil, .nothing(isProvisional: true) where anonymous == nil,
-            .nothing where anonymous == nil && context.configuration.isStandby:
+            .nothing where anonymous == nil && isRetroactive:
             if isBusy { return false }
             setUser(nil, .openDoor, of: &login, context)
         default: login.set(user)

@@ -12,14 +12,22 @@ public import Routing
 /// permission check again whenever they are woken. All others outlive their command, and `streamCommands` must list them.
 extension Clients {
     /// Applies the current users to all connections.
-    public mutating func usersChanged(_ router: inout Router, _ context: inout NodeContext) {
+    ///
+    /// - Parameter isDefaultAdopted: the default user comes from a standby's primary, so its password may be older than the
+    ///   connections that have none.
+    public mutating func usersChanged(
+        isDefaultAdopted: Bool, _ router: inout Router, _ context: inout NodeContext
+    ) {
         dispatcher.gate.userChanges += 1
         let targets = dispatcher.consumers.tracker.redirectTargets
         for index in sessions.openIndices
         where !sessions[index].isClosing && !sessions[index].login.isBuiltIn {
             let former = sessions[index].login.user
             let isBusy = sessions[index].pipeline.isBlocked || sessions[index].awaitsWrites
-            guard dispatcher.gate.renew(&sessions[index].login, isBusy: isBusy, context)
+            guard
+                dispatcher.gate.renew(
+                    &sessions[index].login, isBusy: isBusy, isRetroactive: isDefaultAdopted, context
+                )
             else {
                 revoke(index, mayDrain: !hasStream(index, targets), &context)
                 continue

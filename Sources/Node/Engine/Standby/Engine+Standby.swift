@@ -33,6 +33,18 @@ extension Engine {
         return bytes.flatMap { StandbyRecord(decoding: $0) } ?? StandbyRecord()
     }
 
+    private var standbyUsers: StandbyUsers {
+        StandbyUsers(
+            table: context.access.users,
+            adopted: membership.map?.settings.values[Membership.adoptedUsersKey] ?? [])
+    }
+
+    /// Whether this is a standby whose default user is the primary's.
+    var hasAdoptedDefaultUser: Bool {
+        context.configuration.isStandby
+            && !standbyUsers.ownUsers.contains { $0.name == User.defaultName }
+    }
+
     /// Whether the host should run the standby's one follower. It stays where it is until that node is silent, and then
     /// the system group's leader takes over.
     public var hostsFollower: Bool {
@@ -139,9 +151,7 @@ extension Engine {
             Directive.named($0.key)?.change == .clusterWide && !Self.ownDirectives.contains($0.key)
         }
         guard let encoded = offered[Membership.usersKey] else { return values }
-        var users = StandbyUsers(
-            table: context.access.users,
-            adopted: membership.map?.settings.values[Membership.adoptedUsersKey] ?? [])
+        var users = standbyUsers
         do {
             let primary = try UserTable(decoding: encoded)
             try users.adopt(primary)

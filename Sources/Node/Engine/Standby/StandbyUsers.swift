@@ -31,7 +31,8 @@ struct StandbyUsers {
         }
     }
 
-    private var ownUsers: [User] {
+    /// Those that were defined or changed on the standby.
+    var ownUsers: [User] {
         let foreign = Set(
             stride(from: 0, to: adopted.count, by: Self.fingerprintBytes).map {
                 Array(adopted[$0...].prefix(Self.fingerprintBytes))
