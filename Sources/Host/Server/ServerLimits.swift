@@ -14,8 +14,6 @@ enum ServerLimits {
     static let lingerTime = Interval.seconds(10)
     /// The same when the node stops.
     static let exitLingerTime = Interval.seconds(1)
-    /// How often a lingering socket is checked: no event reports an empty send buffer.
-    static let lingerPoll = Interval.milliseconds(50)
     /// Connections at the cluster port without a greeting; beyond this the oldest is closed. A peer
     /// needs two.
     static let greetingsMax = 128

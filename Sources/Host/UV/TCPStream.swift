@@ -36,6 +36,8 @@ public final class TCPStream: Handle {
     private var readInTurn = 0
     private var isHeld = false
     var hasFailed = false
+    /// Input is neither decrypted nor delivered: see `closeLingering`.
+    var discardsInput = false
     var secure: SecureChannel?
 
     init(_ loop: Loop) throws(UVError) {
@@ -128,15 +130,6 @@ public final class TCPStream: Handle {
         setsockopt(
             descriptor, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &milliseconds,
             socklen_t(MemoryLayout<UInt32>.size))
-    }
-
-    /// Whether bytes wait in the queue or in the kernel's send buffer, and can still be sent.
-    public var hasUnsentBytes: Bool {
-        // SIOCOUTQNSD, from linux/sockios.h.
-        let request: UInt = 0x894B
-        var count: Int32 = 0
-        return queuedBytes > 0
-            || ioctl(descriptor, request, &count) == 0 && count > 0 && peerAddress != nil
     }
 
     /// The socket's own address.

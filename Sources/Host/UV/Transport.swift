@@ -82,6 +82,7 @@ extension TCPStream {
         switch count {
         case 1...:
             countRead(count)
+            if discardsInput { return }
             if let secure { decrypt(count, secure) } else { owner?.stream(self, received: count) }
         case 0:
             break  // EAGAIN: nothing there after all.

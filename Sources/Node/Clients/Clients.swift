@@ -209,6 +209,11 @@ public struct Clients: ~Copyable {
         dispatcher.hotKeys.write(for: context.access.users[user], now: context.now.boot, to: &reply)
     }
 
+    /// Whether the session is open and has a user.
+    public func isAuthenticated(_ session: SessionID) -> Bool {
+        sessions.index(of: session).map { !sessions[$0].isUnauthenticated } ?? false
+    }
+
     /// The name of the session's user.
     public func userName(_ index: Int) -> [UInt8] { sessions[index].login.name }
 

@@ -76,6 +76,9 @@ extension Engine {
         clients.inputEnded(session, &router, &context)
     }
 
+    /// Whether the session is open and has a user.
+    public func isAuthenticated(_ session: SessionID) -> Bool { clients.isAuthenticated(session) }
+
     /// Number of output bytes of the session. The host sends them with `writeOutput` or `takeOutput`.
     public func output(of session: SessionID) -> Int { clients.output(of: session) }
 

@@ -426,8 +426,9 @@ extension Engine {
             min(
                 groups.nextDeadline(context),
                 membership.nextDeadline(groups.replicas, peers, context)))
-        deadline = min(
-            deadline, min(peers.nextDeadline(context), self.shutdown.deadline ?? .distantFuture))
+        deadline = min(deadline, peers.nextDeadline(context))
+        // Turns go on while the host's sockets linger.
+        if outbox.exit == nil { deadline = min(deadline, self.shutdown.deadline ?? .distantFuture) }
         deadline = min(deadline, cuts.nextDeadline(now: context.now.boot))
         nextDeadline = context.cluster.isStarted ? min(deadline, context.reconcileAt) : deadline
     }

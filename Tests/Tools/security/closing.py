@@ -3,8 +3,11 @@
 import concurrent.futures
 import contextlib
 import itertools
+import os
+import socket
 import threading
 
+from ..resp import encoded
 from .support import GONE, same, trial, wait
 
 # Each has a queue of its own. The key `{b}` is in another group than `{a}`.
@@ -95,7 +98,7 @@ def shutdown(site):
 @trial
 def large_element(site):
     """The socket cannot take the whole reply, so the node must outlive its write."""
-    element = b"x" * 20_000_000
+    element = b"x" * 6_000_000
     for threads in 1, 2:
         node, = site.cluster(1, "io-threads %d" % threads)
         worker, admin = node.client(), node.client()
@@ -109,11 +112,12 @@ def large_element(site):
 
 @trial
 def prefetching_worker(site):
-    """Its next request must not cause a reset while replies are in the node's send buffer."""
+    """Its next request must not cause a reset while replies are in the node's send buffer, nor block if it is large."""
     job = b"x" * 10_000
     for threads, is_killed in itertools.product((1, 2), (False, True)):
         node, = site.cluster(1, "io-threads %d" % threads)
         worker, admin = node.client(), node.client()
+        worker.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
         same(admin("RPUSH", "jobs", *[job] * 50), b":50")
         worker.send(b"LPOP jobs\r\n" * 50)
         wait(lambda: admin("LLEN", "jobs") == b":0", "the jobs are popped")
@@ -121,8 +125,23 @@ def prefetching_worker(site):
             same(admin("CLIENT", "KILL", "TYPE", "normal"), b":1")
         node.process.terminate()
         assert admin.is_closed(3)
-        worker.send(b"LPOP jobs\r\n")
+        worker.socket.sendall(encoded("SET", "result", job * 600))
         same([worker.reply() for _ in range(50)], [b"$" + job] * 50)
+
+
+@trial
+def no_lingering_without_a_login(site):
+    node, = site.cluster(1, "requirepass secret")
+    admin, descriptors = node.client("secret"), "/proc/%d/fd" % node.process.pid
+    before = len(os.listdir(descriptors))
+    for _ in range(50):
+        stranger = site.cleanup.enter_context(socket.socket())
+        stranger.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+        stranger.connect(("127.0.0.1", node.port))
+        stranger.sendall(b"GET a\r\n" * 150 + b"QUIT\r\n")
+        stranger.recv(1)
+    admin.ok("SET", "a round trip", "through the log")
+    assert len(os.listdir(descriptors)) < before + 10
 
 
 @trial

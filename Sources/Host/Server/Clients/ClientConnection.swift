@@ -37,7 +37,6 @@ final class DirectConnection: ClientConnection, ClientSocket {
     let origin: ClientOrigin
     var session = SessionID.none
     let stream: TCPStream
-    var linger: Timer?
 
     init(_ host: NodeHost, _ origin: ClientOrigin, _ stream: TCPStream) {
         self.host = host

@@ -160,9 +160,10 @@ final class ClientListener {
     /// Closes the connection after flushing its output.
     func close(_ session: SessionID) {
         guard let connection = connection(of: session) else { return }
-        let isOpen = connection.flush()
+        // Clients without a login must not be able to hold descriptors.
+        let mayLinger = connection.flush() && host.engine.isAuthenticated(session)
         forget(session)
-        if isOpen { connection.leave(.init(lingering)) } else { connection.end() }
+        if mayLinger { connection.leave(.init(lingering)) } else { connection.end() }
     }
 
     /// Stops or resumes reading when the engine's input limit for this client is reached or has
@@ -194,6 +195,7 @@ final class ClientListener {
     func closeGracefully(then completion: @escaping () -> Void) {
         guard exitTimer == nil else { return }
         for (_, listener) in listeners { listener.close() }
+        for connection in exchange(&handshaking, with: []) { connection.end() }
         for case let connection? in connections { close(connection.session) }
         endTurn()
         let deadline = bootInstant() + ServerLimits.exitLingerTime

@@ -20,8 +20,6 @@ enum HandshakeResult: Sendable {
 /// loop may use it.
 protocol ClientSocket: TCPStreamOwner {
     var stream: TCPStream { get }
-    /// Limits how long a closed session's queued bytes may take to leave.
-    var linger: Timer? { get set }
 
     /// Called before the first bytes of a TLS connection are delivered.
     func handshakeEnded(_ result: HandshakeResult)
@@ -52,13 +50,9 @@ extension ClientSocket {
         if isPaused { stream.pauseReading() } else { stream.startReading() }
     }
 
-    func streamWrote(_: TCPStream) {
-        if linger == nil { queueShrank() } else if !stream.hasUnsentBytes { end() }
-    }
+    func streamWrote(_: TCPStream) { queueShrank() }
 
-    func stream(_: TCPStream, failed _: UVError) {
-        if linger == nil { broke() } else { end() }
-    }
+    func stream(_: TCPStream, failed _: UVError) { broke() }
 
     /// Writes one line, and closes the connection.
     func refuse(_ line: String) {
@@ -69,25 +63,12 @@ extension ClientSocket {
         end()
     }
 
-    /// Closes the connection after its output is sent, or after `lingerTime`. The engine has
+    /// Closes the connection after its output is delivered, or after `lingerTime`. The engine has
     /// already closed the session.
-    ///
-    /// The kernel's send buffer counts too: input for a closed socket causes a reset, which discards that buffer.
     func leave(_ token: LingeringSockets.Token) {
-        stream.pauseReading()
-        guard stream.hasUnsentBytes else { return end() }
-        let deadline = bootInstant() + ServerLimits.lingerTime
-        linger = Timer(stream.loop) { [self] in
-            withExtendedLifetime(token) {
-                if !stream.hasUnsentBytes || bootInstant() >= deadline { end() }
-            }
-        }
-        linger?.start(after: ServerLimits.lingerPoll, every: ServerLimits.lingerPoll)
+        stream.closeLingering(for: ServerLimits.lingerTime, holding: token)
     }
 
     /// Closes the connection at once.
-    func end() {
-        linger?.close()
-        stream.close()
-    }
+    func end() { stream.close() }
 }

@@ -44,7 +44,7 @@ final class IOWorker {
     private let loop: Loop
     private let events: BatchQueue<IOEvent>
     fileprivate var batch = MessageBatch<IOEvent>()
-    /// A lingering socket is no longer here: its stream keeps it alive.
+    /// A lingering socket is no longer here: its stream closes itself.
     fileprivate var sockets: [Int: WorkerSocket] = [:]
 
     private init(_ loop: Loop, _ events: BatchQueue<IOEvent>) {
@@ -96,7 +96,6 @@ private final class WorkerSocket: ClientSocket {
     private unowned let worker: IOWorker
     private let number: Int
     let stream: TCPStream
-    var linger: Timer?
     private var hasInputEnded = false
 
     init(_ worker: IOWorker, number: Int, _ stream: TCPStream) {

@@ -206,9 +206,10 @@ public final class DataDirectory: Sendable {
         let descriptor = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0o640)
         guard descriptor >= 0 else { throw .failed(currentError("create", file)) }
         // A child that a process has just forked holds its locks, too, until it has become another program.
+        // And a node that stops holds them for up to `exitLingerTime` after it has closed its ports.
         var tries = 0
         while flock(descriptor, LOCK_EX | LOCK_NB) != 0 {
-            if errno == EWOULDBLOCK, tries < 30 {
+            if errno == EWOULDBLOCK, tries < 150 {
                 tries += 1
                 usleep(10_000)
                 continue
