@@ -166,3 +166,15 @@ def memory_limit_and_eviction(site, groups):
         return before == after and len(after) < len(documents) and after
 
     assert wait(compare_after_eviction, "documents are evicted")
+
+
+@with_groups
+def quoted_stopwords_match_nothing(site, groups):
+    """Libraries put the values of filters in quotes. A filter that vanished would let them delete other documents."""
+    client = site.client(three_nodes(site, groups).base)
+    same(client("FT.CREATE memos SCHEMA dept TEXT kind TAG"), "OK")
+    write_all(client, [["HSET", dept, "dept", dept, "kind", "memo"] for dept in ("IT", "sales", "head of sales")])
+    for query, expected in [('@dept:("IT") @kind:{memo}', []), ('@dept:("IT sales") @kind:{memo}', []),
+                            ('@dept:("IT"|"head") @kind:{memo}', ["head of sales"]), ('@dept:("head of sales")', ["head of sales"])]:
+        same(found(client, "memos", query), expected, query)
+    assert "stopword" in str(client("FT.SEARCH", "memos", '-@dept:("IT")', "DIALECT", 2))

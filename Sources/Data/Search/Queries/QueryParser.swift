@@ -8,10 +8,12 @@ internal import Bytes
 ///     unary        = "-" unary | "~" unary | primary [attributes]
 ///     primary      = "(" expression ")" | "*" | "@" field ... | ismissing "(" "@" field ")" | phrase | word
 ///
-/// In dialect 1, a run of words is one primary. A result of nil stands for stopwords, which are left out.
+/// In dialect 1, a run of words is one primary. A result of nil stands for stopwords outside quotes, which are left out.
 struct QueryParser {
     let definition: IndexDefinition
     let selection: Selection
+    /// The number of negations around the current clause.
+    private var negations = 0
     let seed: SipHash
     var scanner = QueryScanner([], parameters: nil)
     private(set) var dialect = 1
@@ -86,7 +88,11 @@ struct QueryParser {
         }
         try countClause()
         scanner.skipSeparators()
-        if scanner.take("-") { return try unary().map(Clause.not) }
+        if scanner.take("-") {
+            negations += 1
+            defer { negations -= 1 }
+            return try unary().map(Clause.not)
+        }
         if scanner.take("~") { return try unary().map(Clause.optional) }
         let clause = try primary()
         return try applyingAttributes(to: clause)
@@ -120,12 +126,21 @@ struct QueryParser {
 
     // MARK: Text
 
+    /// The clause for a value that the index cannot find because of a stopword. Its negation would match the very documents
+    /// that it is meant to exclude.
+    private func unsearchable() throws(SearchError) -> Clause {
+        guard negations == 0 else {
+            throw SearchError(
+                "A negated value begins or ends with a stopword; use a TAG field or STOPWORDS 0")
+        }
+        return .nothing
+    }
+
     /// A word, a pattern or `*`.
     private mutating func word() throws(SearchError) -> Clause? {
         let hasStarBefore = scanner.takeAdjacent("*")
-        guard
-            let word = scanner.isAtWord
-                ? scanner.word() : try scanner.parameter().map(Words.lowercased)
+        let isLiteral = scanner.isAtWord
+        guard let word = isLiteral ? scanner.word() : try scanner.parameter().map(Words.lowercased)
         else {
             guard hasStarBefore else { throw scanner.syntaxError }
             return .all
@@ -136,7 +151,7 @@ struct QueryParser {
             return try leaf(TermPattern(kind, word, in: .word, seed))
         }
         if word.isEmpty { return try emptyText() }
-        if isStopword(word) { return nil }
+        if isStopword(word) { return isLiteral ? nil : try unsearchable() }
         let own = try leaf(TermPattern(.exact, word, in: .word, seed))
         guard !selection.isVerbatim, isAnyFieldStemmed else { return own }
         let stemmer = stemmer ?? Stemmer(selection.language ?? definition.language)
@@ -163,14 +178,21 @@ struct QueryParser {
         let text = try scanner.quoted()
         if text.isEmpty { return try emptyText() }
         var (clauses, at) = ([Clause](), 0)
+        var hasStopwordAt = (start: false, end: false)
         while Words.skipSeparators(in: text.span, &at) {
             var bytes = ByteBuffer()
             Words.appendWord(in: text.span, &at, to: &bytes)
             let word = bytes.copyBytes()
-            if !isStopword(word) {
+            hasStopwordAt.end = isStopword(word)
+            if !hasStopwordAt.end {
                 clauses.append(try leaf(TermPattern(.exact, word, in: .word, seed)))
+            } else if clauses.isEmpty {
+                hasStopwordAt.start = true
             }
         }
+        // No document has a stopword in its index. Leaving it out would widen the phrase, so that "IT support" found "HR support",
+        // or drop the whole condition.
+        if clauses.isEmpty || hasStopwordAt.start || hasStopwordAt.end { return try unsearchable() }
         return .conjunction(clauses, slop: 0, isInOrder: true)
     }
 
