@@ -27,6 +27,9 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     private var window = 65_535
     /// Since the last `expire`. See `Limits.settingsWorkMax`.
     private var settingsWork = 0
+    private var hasRaisedStreamLimit = false
+    /// See `Limits.untrustedOverheadMax`.
+    private var overhead = 0
 
     init(_ listener: Listener, _ peer: Peer) {
         self.listener = listener
@@ -37,7 +40,7 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     func install(in pipeline: ChannelPipeline.SynchronousOperations) throws {
         var connection = NIOHTTP2Handler.ConnectionConfiguration()
         connection.initialSettings = [
-            HTTP2Setting(parameter: .maxConcurrentStreams, value: Limits.streamsMax),
+            HTTP2Setting(parameter: .maxConcurrentStreams, value: Limits.untrustedStreamsMax),
             HTTP2Setting(parameter: .maxHeaderListSize, value: Limits.headBytesMax),
             HTTP2Setting(parameter: .initialWindowSize, value: Limits.streamWindow),
         ]
@@ -79,6 +82,12 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let frame = Self.unwrapInboundIn(data)
         let stream = Int32(frame.streamID)
+        if !peer.isTrusted {
+            overhead += 1
+            guard overhead <= Limits.untrustedOverheadMax else {
+                return context.close(promise: nil)
+            }
+        }
         switch frame.payload {
         case .headers(let block):
             if calls[stream] == nil { begin(stream, block.headers) }
@@ -97,6 +106,10 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
 
     private func begin(_ stream: Int32, _ headers: HPACKHeaders) {
         // The setting binds a peer only once it has acknowledged it.
+        guard peer.isTrusted || calls.count < 2 * Limits.untrustedStreamsMax else {
+            context?.close(promise: nil)
+            return
+        }
         guard calls.count < Limits.streamsMax else {
             return write(.rstStream(.refusedStream), stream)
         }
@@ -123,7 +136,12 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
 
     func expire(now: NIODeadline) {
         settingsWork = 0
-        for call in calls.values.filter({ $0.expire(now: now) }) {
+        overhead = max(0, overhead - Limits.overheadPerCall)
+        if peer.isTrusted, !hasRaisedStreamLimit { scheduleFlush() }
+        // SwiftNIO keeps the streams in a sorted buffer, so any other order would take quadratic time.
+        for call in calls.values.filter({ $0.expire(now: now) }).sorted(by: {
+            $0.stream < $1.stream
+        }) {
             calls.removeValue(forKey: call.stream)?.close()
             write(.rstStream(.internalError), call.stream)
             scheduleFlush()
@@ -142,6 +160,13 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     }
 
     func flushNow() {
+        if peer.isTrusted, !exchange(&hasRaisedStreamLimit, with: true) {
+            write(
+                .settings(
+                    .settings([
+                        HTTP2Setting(parameter: .maxConcurrentStreams, value: Limits.streamsMax)
+                    ])), 0)
+        }
         // While the channel is not writable, the update would be queued, and `window` would not show it.
         if window < Limits.connectionWindow / 2, context?.channel.isWritable == true {
             write(.windowUpdate(windowSizeIncrement: Limits.connectionWindow / 2), 0)
@@ -167,6 +192,7 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
         }
         guard call.hasEnded else { return }
         call.hasSentEnd = true
+        overhead = max(0, overhead - Limits.overheadPerCall)
         write(end(of: call), call.stream)
     }
 

@@ -7,6 +7,13 @@ enum Limits {
     static let handshakeTimeout = TimeAmount.seconds(10)
     /// The calls on one HTTP/2 connection. Clients hold further ones back.
     static let streamsMax = 8192
+    /// The same until one of its calls is authenticated. A connection that opens twice as many is closed: refusing each stream
+    /// would cost as much as serving it.
+    static let untrustedStreamsMax = 128
+    /// Such a connection is also closed after this many frames that belong to no response, such as resets and pings
+    /// (CVE-2023-44487). Each call of `Server.expire` forgives a few.
+    static let untrustedOverheadMax = 512
+    static let overheadPerCall = 8
     /// A setting may change the window of every stream. A connection is closed if its settings times its streams exceed this
     /// between two calls of `Server.expire`.
     static let settingsWorkMax = 16 * streamsMax

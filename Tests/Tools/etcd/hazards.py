@@ -52,9 +52,9 @@ def settings_flood(site):
         return b"is alive" in received
     change = struct.pack(">HIHI", 4, 100, 4, 101)
     assert survives(PREFACE + frame(SETTINGS, 0, 0))
-    assert survives(frame(SETTINGS, ACKNOWLEDGED, 0) + b"".join(frame(HEADERS, END_HEADERS, stream, head) for stream in range(1, 2000, 2)))
+    assert survives(frame(SETTINGS, ACKNOWLEDGED, 0) + b"".join(frame(HEADERS, END_HEADERS, stream, head) for stream in range(1, 200, 2)))
     assert survives(frame(SETTINGS, 0, 0, change))
-    assert not survives(frame(SETTINGS, 0, 0, change * 100))
+    assert not survives(frame(SETTINGS, 0, 0, change * 1000))
     node.grpc().login("default", "secret").put("served")
 
 

@@ -17,7 +17,7 @@ from .access import SECURED, set_user
 from .client import statuses
 from .requests import Requests
 from .schema import METHODS
-from .support import TIMEOUT, Refused, parallel, same, trial
+from .support import TIMEOUT, Refused, parallel, repeating, same, trial
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RESET, SETTINGS, PING, WINDOW_UPDATE, CONTINUATION = 0, 1, 3, 4, 6, 8, 9
@@ -184,3 +184,50 @@ def requests(site):
     growth = (sum(map(nodes.resident, pids)) - before) >> 20
     assert growth < 256, "%d MB" % growth
     return "%s; the processes grew by %d MB" % (", ".join("%d %s" % (count, name) for name, count in total.most_common()), growth)
+
+
+def flood(site, *directives, resets=False):
+    """35 connections without credentials open 8,000 streams each. Another client's lease must survive that."""
+    node, = site.cluster(1, *directives)
+    client = node.grpc().login("default", "secret") if directives else node.grpc()
+    lease = client.grant(site.size(10, 3))
+    renewals = client.stream("LeaseKeepAlive")
+
+    def renew():
+        renewals.send(ID=lease)
+        assert renewals.next().TTL > 0, "the lease has expired"
+
+    def attack(number):
+        head = [(":method", "POST"), (":scheme", "http"), (":authority", "x"), ("content-type", "application/grpc"),
+                (":path", ("/etcdserverpb.KV/Range", "/etcdserverpb.Watch/Watch", "/etcdserverpb.Auth/Authenticate")[number % 3])]
+        encoder = hpack.Encoder()
+        first, repeated = encoder.encode(head), encoder.encode(head)
+        streams = b"".join(frame(HEADERS, END_HEADERS, 2 * at + 1, repeated if at else first) + frame(RESET, 0, 2 * at + 1, bytes(4)) * resets
+                           for at in range(8000))
+        with connect(node.etcd, timeout=4) as attacker, contextlib.suppress(OSError):
+            attacker.sendall(PREFACE + frame(SETTINGS, 0, 0) + streams)
+            while attacker.recv(1 << 16):
+                pass
+
+    before = sum(map(nodes.processor_seconds, node.pids()))
+    with repeating(renew, 0.5):
+        parallel(attack, range(35), threads=35)
+        client.put("after")
+    seconds = sum(map(nodes.processor_seconds, node.pids())) - before
+    assert seconds < site.size(10, 2), "%.1f s of CPU time" % seconds
+    return "%.1f s of CPU time" % seconds
+
+
+@trial
+def stream_flood(site):
+    return flood(site, *SECURED)
+
+
+@trial
+def rapid_reset(site):
+    return flood(site, *SECURED, resets=True)
+
+
+@trial
+def stream_flood_without_a_password(site):
+    return flood(site)

@@ -56,6 +56,9 @@ def cancellation(site):
     """kube-apiserver cancels hundreds of watches at once. That must not count as an attack."""
     node, = site.cluster(1)
     link, over_json = HTTP2(node), node.json().watch("key")
+    # The first authenticated call raises the connection's limit of streams.
+    link.response(link.post("/v3/kv/range", b'{"key": "YQ=="}'))
+    link.link.sendall(frame(SETTINGS, 1, 0))
     streams = [link.call("Watch", create_request={"key": b"key"}) for _ in range(1000)]
     await_watchers(node, 1001)
     link.link.sendall(b"".join(frame(RESET, 0, stream, CANCEL) for stream in streams))
