@@ -1,5 +1,6 @@
 """Bad images, and volumes that are lost or cannot grow."""
 
+import pathlib
 import signal
 import time
 
@@ -137,3 +138,17 @@ def volumes_that_cannot_grow(site):
         cluster.change(storage={"size": "1Gi"})
     same(site.get("statefulsets", "db")["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"], "1Gi")
     writer.finish()
+
+
+@trial
+def foreign_volume(site):
+    """A volume from another namespace differs from the pod's own only in the address that its first pod has recorded."""
+    cluster = Cluster(Operator(site)).settle()
+    owner = pathlib.Path(site.volume("data-db-2"), "owner")
+    original = owner.read_text()
+    assert original.startswith("db-2.") and original.endswith(".%s.svc\n" % site.namespace), original
+    owner.write_text(original.replace(site.namespace, "production"))
+    site.kubectl("delete", "pod", "db-2")
+    wait(lambda: ".production.svc, not to db-2." in site.logs("db-2"), "the pod refuses the volume", LIMIT_SECONDS)
+    owner.write_text(original)
+    cluster.settle()
