@@ -50,8 +50,24 @@ public struct ClusterSettings: Equatable, Sendable {
         return change.base == version && next.fits ? next : nil
     }
 
+    /// The name of the value that suspends eviction while it is not empty. A restore or a recovery sets it, because it puts the
+    /// keys of all nodes on one.
+    public static let evictionHoldKey = "eviction-hold"
+
+    public var holdsEviction: Bool { values[Self.evictionHoldKey]?.isEmpty == false }
+
+    /// These settings, with eviction suspended.
+    public var holdingEviction: ClusterSettings {
+        var next = self
+        next.values[Self.evictionHoldKey] = Array("yes".utf8)
+        return next
+    }
+
     public var fits: Bool {
-        values.reduce(0) { $0 + $1.key.utf8.count + $1.value.count } <= Self.bytesMax
+        // Settings that were full must still take the hold.
+        values.lazy.filter { $0.key != Self.evictionHoldKey }.reduce(0) {
+            $0 + $1.key.utf8.count + $1.value.count
+        } <= Self.bytesMax
     }
 
     //   varint version | varint tokens, each u64 | varint values, each: name | value

@@ -66,6 +66,8 @@ public struct Conditions: Sendable {
     public var priorities: [UInt16: Int] = [:]
     /// `maxmemory` of the nodes that have one, in bytes.
     public var memoryLimits: [UInt16: Int] = [:]
+    /// Whether `maxmemory-policy` lets nodes evict keys.
+    public var evicts = false
     /// Nodes that cannot receive a replica now.
     public var unavailable: Set<UInt16> = []
     /// The unavailable nodes that will not recover soon. Replicas on their way to them go elsewhere.

@@ -45,9 +45,11 @@ extension PlacementPlanner {
         group.placement.target.filter { !team.contains($0) }
     }
 
-    /// The decision, if the nodes have time for it.
+    /// The decision, if the nodes have the time and the memory for it.
     private func move(_ group: ClusterMap.Group, to team: [UInt16], _ reason: Reason) -> Decision? {
-        guard arriving(group, at: team).allSatisfy(canReceive), canSend(group, to: team) else {
+        guard arriving(group, at: team).allSatisfy({ canReceive($0) && canHold(group, on: $0) }),
+            canSend(group, to: team)
+        else {
             return nil
         }
         return Decision(group: group.id, target: team, reason: reason)
@@ -88,7 +90,7 @@ extension PlacementPlanner {
     }
 
     /// Nodes that are nearly full may all wait for each other to make space. Then replicas go one by one, off the
-    /// fullest node first, and may fill their receivers to the limit.
+    /// fullest node first, and may fill their receivers as far as `canHold` allows.
     private func moveOneReplicaHome(_ group: ClusterMap.Group) -> Decision? {
         guard case .tiled = ranges.mode, let home = ranges.homes[group.id],
             arriving(group, at: home).contains(where: {
@@ -97,7 +99,8 @@ extension PlacementPlanner {
         else { return nil }
         for source in leaving(group, for: home).sorted(by: { fill(of: $0) > fill(of: $1) }) {
             let receivers = arriving(group, at: home).filter {
-                canReceive($0) && hasSpace($0, for: group, upTo: max(1000, fill(of: source)))
+                canReceive($0) && canHold(group, on: $0)
+                    && hasSpace($0, for: group, upTo: max(1000, fill(of: source)))
             }
             if let target = targets(of: group, replacing: source, by: receivers).first {
                 return move(group, to: target, .memory)

@@ -92,13 +92,18 @@ extension PlacementPlanner {
             let name = map.member(node)?.name
             let heir = candidates.first {
                 map.member($0)?.name == name && rules.fits($0, beside: others)
+                    && canHold(group, on: $0)
             }
             if let next = heir ?? newcomer(beside: others, group) {
                 return (others + [next]).sorted()
             }
             // Somebody who is away may come back, but nobody waits for a node that leaves. If the others are only busy,
             // one of them takes its place later.
-            if isLeaving(node), !others.isEmpty, free(beside: others).isEmpty {
+            // If they lack the memory, a replica that is still up stays.
+            let isDown = conditions.stalled.contains(node)
+            if isLeaving(node), !others.isEmpty,
+                free(beside: others).allSatisfy({ isDown && !canHold(group, on: $0) })
+            {
                 let surplus =
                     rules.outnumberWitnesses(others) ? nil : others.last(where: rules.isWitness)
                 return others.filter { $0 != surplus }
@@ -131,11 +136,11 @@ extension PlacementPlanner {
     }
 
     /// The best node for one more replica of a group. One that it would leave short of memory is chosen only if that is
-    /// true of all, and then the one that it fills least.
+    /// true of all, and then the one that it fills least. Nil if none can hold it: the group must be split first.
     private func newcomer(beside others: [UInt16], _ group: ClusterMap.Group) -> UInt16? {
         let size = size(of: group)
         let home = ranges.homes[group.id] ?? []
-        let ranked = free(beside: others).map { node in
+        let ranked = free(beside: others).filter { canHold(group, on: $0) }.map { node in
             let (region, zone, witness, distance, weight, _) = rank(node, beside: others)
             let overfill = max(0, fill(of: node, adding: size) - Self.fillMax)
             return (

@@ -82,6 +82,8 @@ public struct PlacementPlanner {
     private(set) var held: [UInt16: [Int]] = [:]
     private var costs: [UInt16: PlacementCost] = [:]
     private var bytesHeld: [UInt16: Int] = [:]
+    /// The replicas that each node still has, although they are moving away.
+    private var bytesLeaving: [UInt16: Int] = [:]
     private var arrivals: [UInt16: Int] = [:]
     private var departures: [UInt16: Int] = [:]
 
@@ -104,6 +106,9 @@ public struct PlacementPlanner {
         }
         for (at, group) in groups.enumerated() {
             let placement = group.placement
+            for node in placement.voters where !placement.target.contains(node) {
+                bytesLeaving[node, default: 0] += size(of: group)
+            }
             for node in placement.target {
                 give(at, to: node)
                 guard !placement.voters.contains(node) else { continue }
@@ -181,6 +186,27 @@ public struct PlacementPlanner {
         }
     }
 
+    /// A group that cannot be repaired, or taken off a node, only because no node has the memory for it; nil if there is none.
+    public static func groupShortOfMemory(_ map: ClusterMap, _ conditions: Conditions) -> UInt32? {
+        guard !conditions.memoryLimits.isEmpty, !conditions.awaitsLoads else { return nil }
+        var unlimited = conditions
+        unlimited.memoryLimits = [:]
+        for policy in map.policies.all {
+            if let decision = PlacementPlanner(map, unlimited, under: policy).repair(),
+                PlacementPlanner(map, conditions, under: policy).repair() == nil
+            {
+                return decision.group
+            }
+        }
+        return nil
+    }
+
+    /// Whether the replicas of every node fit without eviction, as far as their sizes are known.
+    public static func fitsMemory(_ map: ClusterMap, _ conditions: Conditions) -> Bool {
+        let planner = PlacementPlanner(map, conditions, under: map.policies.base)
+        return planner.candidates.allSatisfy { planner.fill(of: $0) <= planner.safeFill }
+    }
+
     /// Why a group must not move to these nodes at an operator's request; nil if it may. A receiver that stalls would
     /// have the group copied there and back, and one that overflows would evict keys or refuse writes.
     public static func refusal(
@@ -216,6 +242,7 @@ public struct PlacementPlanner {
 
     private mutating func plan(atMost most: Int) -> [Step] {
         (arrivals, departures) = ([:], [:])
+        bytesLeaving = [:]
         for at in groups.indices {
             groups[at].placement = Placement(founders: groups[at].placement.target)
         }
@@ -300,6 +327,11 @@ public struct PlacementPlanner {
     /// It gives some away beyond this share. The gap keeps a replica from going back and forth, and the rest leaves space for
     /// writes until it has moved.
     static let fillMax = 875
+    /// No move fills a node beyond this share if it may evict keys, which it does from 950 on.
+    static let fillBeforeEviction = 930
+    /// How far a node's load report may be off.
+    private static let fillTolerance = 20
+    private var safeFill: Int { conditions.evicts ? Self.fillBeforeEviction : 1000 }
 
     /// What a replica adds to the bytes that `maxmemory` limits.
     func size(of group: ClusterMap.Group) -> Int {
@@ -311,6 +343,20 @@ public struct PlacementPlanner {
     func fill(of node: UInt16, adding size: Int = 0) -> Int {
         guard let limit = conditions.memoryLimits[node], !rules.isWitness(node) else { return 0 }
         return (bytesHeld[node, default: 0] + size) / max(1, limit / 1000)
+    }
+
+    /// Whether a node can take a replica without evicting keys or refusing writes because of it. Every move obeys this: a group
+    /// with too few replicas is visible and can be mended, but an evicted key is gone.
+    ///
+    /// A cache is always full. So a node may also become as full as the group's present nodes are.
+    func canHold(_ group: ClusterMap.Group, on node: UInt16) -> Bool {
+        guard conditions.memoryLimits[node] != nil, !group.placement.voters.contains(node) else {
+            return true
+        }
+        if conditions.awaitsLoads { return false }
+        let present = group.placement.target.map { fill(of: $0) }.max() ?? 0
+        let limit = present > safeFill ? present + Self.fillTolerance : safeFill
+        return fill(of: node, adding: size(of: group) + bytesLeaving[node, default: 0]) <= limit
     }
 
     func hasCapacity(_ node: UInt16, for size: Int) -> Bool {

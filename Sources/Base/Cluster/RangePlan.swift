@@ -68,7 +68,9 @@ public struct RangePlan: Sendable {
 
     /// The policy, if groups may merge by themselves.
     private var mergingPolicy: SplitPolicy? {
-        conditions.mayMerge && !map.layout.isManual ? conditions.policy : nil
+        // A restored cluster that refuses writes cannot wait for the hold on its layout to end.
+        let isHeld = map.layout.isManual && !(map.settings.holdsEviction && isAnyNodeShortOfMemory)
+        return conditions.mayMerge && !isHeld ? conditions.policy : nil
     }
 
     private func mode(under policy: SplitPolicy) -> Mode {
@@ -182,8 +184,10 @@ public struct RangePlan: Sendable {
         guard let policy = conditions.policy, map.groups.count < policy.groupsMax else {
             return nil
         }
-        let halving = policy.decide(
-            slots, blocks: blocks, total: total, parts: parts, avoiding: protected)
+        let halving =
+            policy.decide(
+                slots, blocks: blocks, total: total, parts: parts, avoiding: protected)
+            ?? splitForRepair(of: group, slots, blocks: blocks, avoiding: protected)
         guard case .tiled(let reason) = mode, map.group(group)?.slots == slots else {
             return halving
         }
@@ -194,6 +198,34 @@ public struct RangePlan: Sendable {
             ?? refusedCuts[group].map {
                 SplitPolicy.Decision(slot: $0, reason: reason, outcome: .refused)
             }
+    }
+
+    /// Halves a group that needs a new replica, if the nodes that could take it have the memory only together.
+    private func splitForRepair(
+        of group: UInt32, _ slots: SlotRange, blocks: [GroupLoad], avoiding protected: Set<Int>
+    ) -> SplitPolicy.Decision? {
+        guard total != nil, let target = map.group(group)?.placement.target, let team = teams.first,
+            holders.count(where: { target.contains($0.id) }) < team.nodes.count
+        else { return nil }
+        let size = GroupLoad(sumOf: blocks).bytes
+        var spaces: [Int] = []
+        for node in holders where !node.isWitness && !target.contains(node.id) {
+            // Very small groups would gain little.
+            guard let limit = conditions.memoryLimits[node.id], size > limit / 32 else {
+                return nil
+            }
+            spaces.append(
+                max(0, limit / 1000 * PlacementPlanner.fillBeforeEviction - bytes(on: node.id)))
+        }
+        guard spaces.reduce(0, +) >= size, let largest = spaces.max() else { return nil }
+        return SplitPolicy.middle(
+            of: blocks.map(\.bytes), in: slots, avoiding: protected, ifAbove: largest
+        ).map { SplitPolicy.Decision(slot: $0, reason: .memory, outcome: .harmless) }
+    }
+
+    private func bytes(on node: UInt16) -> Int {
+        let held = map.groups.filter { $0.placement.target.contains(node) }
+        return GroupLoad(sumOf: held.compactMap { conditions.loads[$0.id] }).bytes
     }
 
     private func override(for group: UInt32) -> RangePlan? {
@@ -261,9 +293,7 @@ extension RangePlan {
 
     var isAnyNodeShortOfMemory: Bool {
         conditions.memoryLimits.contains { node, limit in
-            let held = map.groups.filter { $0.placement.target.contains(node) }
-            let bytes = GroupLoad(sumOf: held.compactMap { conditions.loads[$0.id] }).bytes
-            return !map.isWitness(node) && bytes > limit / 1000 * PlacementPlanner.fillMax
+            !map.isWitness(node) && bytes(on: node) > limit / 1000 * PlacementPlanner.fillMax
         }
     }
 

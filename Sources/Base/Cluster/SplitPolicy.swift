@@ -14,6 +14,8 @@ public struct SplitPolicy: Sendable {
         case load
         /// One of `placement-overrides` begins or ends within its slots.
         case policy
+        /// It needs a new replica, and no node has the memory for all of it.
+        case memory
     }
 
     /// `split-size`, `split-share-size`, `split-load`; 0 turns one off.
@@ -113,7 +115,7 @@ public struct SplitPolicy: Sendable {
     }
 
     /// The slot that divides the blocks' metrics most evenly, if their sum is above a limit and each part gets enough.
-    private static func middle(
+    static func middle(
         of metrics: [Int], in slots: SlotRange, avoiding protected: Set<Int>, ifAbove limit: Int
     )
         -> HashSlot?

@@ -168,11 +168,11 @@ public struct Configuration: Sendable, Equatable {
     public var requestTimeout = Interval.milliseconds(4000)
     /// `queue-wait-limit`: a command is refused if it would have to wait longer than this for
     /// earlier ones; 0 for no limit.
-    public var queueWaitLimit = Interval.milliseconds(300)
+    public var queueWaitLimit = Interval.milliseconds(0)
     /// `busy-reply-threshold`: how long a script may run before other clients get an error; 0 for ever.
     public var busyReplyThreshold = Interval.milliseconds(5000)
     /// `pipeline-order`.
-    public var pipelineOrder = PipelineOrder.group
+    public var pipelineOrder = PipelineOrder.strict
     /// `busy-limit`: how long one turn of a node may take before its peers consider it dead.
     public var busyLimit = Interval.milliseconds(10_000)
     /// `disk-stall-limit`: how long one log sync may take before the node is considered dead.

@@ -26,7 +26,13 @@ extension ClusterAdmin {
                 return Self.secrets.contains(name) && value?.isEmpty == false
                     ? "(hidden)" : JSON(value)
             }
-            let isUniform = Set(values.map { $0[name].map { Array($0.utf8) } }).count == 1
+            // Nodes show this cluster-wide password either as it is or as its digest.
+            let forms = Dictionary(grouping: values.map { $0[name] }) {
+                name == "requirepass" && $0?.utf8.starts(with: "sha256:".utf8) == true
+            }
+            let isUniform = forms.values.allSatisfy {
+                Set($0.map { $0.map { Array($0.utf8) } }).count == 1
+            }
             return [
                 "name": .string(name), "scope": .string(scopes.fields[name] ?? "restart"),
                 "value": isUniform ? shown(values[0][name]) : .null,

@@ -102,7 +102,7 @@ extension ClusterStatus {
         case "import-mode":
             "clients get -READONLY, and no importer is connected. Run skein import again, or skein config set import-mode no"
         case "memory-full":
-            "commands that add data get -OOM. Delete keys, give the nodes more memory, or allow eviction"
+            "commands that add data get -OOM. Delete keys, give the nodes more memory, or allow eviction. After a restore, eviction is suspended: add the other nodes, and wait until the keys have spread"
         case "disk-full": "commands that add data get -MISCONF. Free disk space"
         case "busy-script": "clients get -BUSY. SCRIPT KILL or FUNCTION KILL ends the script"
         case "client-pause": "writes wait until the pause ends, or until CLIENT UNPAUSE"

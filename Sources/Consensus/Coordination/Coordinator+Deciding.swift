@@ -22,6 +22,10 @@ extension Coordinator {
         }
         let own = job.riders.isEmpty ? [reply] : reply.elements
         invariant(own.count == 1 + job.riders.count, "not one reply for each job")
+        for (member, reply) in zip([job] + job.riders, own) where member.isPipeline && reply.isError
+        {
+            return failed(job, attempt, [.error(reply)])
+        }
         for (rider, reply) in zip(job.riders, own.dropFirst()) {
             rider.committedReply = announced(reply, of: rider)
         }

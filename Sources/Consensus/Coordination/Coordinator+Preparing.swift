@@ -209,6 +209,8 @@ extension Coordinator {
     }
 
     func pause(_ job: Job) {
+        // The commands of a pipeline can wait one by one, without locks.
+        if job.isPipeline { return finish(job, .error(Self.downError)) }
         leaveQueues(of: job)
         let longest = min(Self.pauseMax, 2 << UInt64(min(job.failures, 8)))
         job.phase = .pausing(

@@ -100,6 +100,8 @@ public final class Coordinator {
         public internal(set) var commands = 0
         /// The commands that shared an attempt with others.
         public internal(set) var batched = 0
+        /// The parts of pipelines that were tried as one transaction. They do not count as `commands`.
+        public internal(set) var pipelineBatches = 0
         /// Those that were read without locks, and the attempts at that which met a write.
         public internal(set) var unlocked = 0
         public internal(set) var conflicts = 0
@@ -187,8 +189,19 @@ public final class Coordinator {
         job.waitsUntil = waitsUntil
         job.isMonitored = isMonitored
         job.user = user
-        jobs[job.number] = job
         counts.commands += 1
+        return begin(job)
+    }
+
+    /// Takes a part of a client's pipeline. Returns the number with which the reply will come: an array with a reply for each
+    /// command, `uncertainError`, or another error if none of them was executed.
+    public func begin(_ batch: PipelineBatch) -> UInt64 {
+        counts.pipelineBatches += 1
+        return begin(Job(nextNumber(), pipeline: batch))
+    }
+
+    private func begin(_ job: Job) -> UInt64 {
+        jobs[job.number] = job
         due.append { [unowned self] in start(job) }
         return job.number
     }

@@ -31,6 +31,8 @@ final class Job {
 
     let number: UInt64
     let isTransaction: Bool
+    /// It runs a `PipelineBatch`. Its reply is an array without errors, or one error.
+    private(set) var isPipeline = false
     var commands: [Command] = []
     /// The WATCHes with their marks.
     private(set) var conditions: [Command] = []
@@ -119,11 +121,20 @@ final class Job {
         }
     }
 
-    init(_ number: UInt64, batching members: [Job], now: Instant) {
-        self.number = number
+    convenience init(_ number: UInt64, batching members: [Job], now: Instant) {
+        self.init(number, members.map { $0.commands[0] })
         self.members = members
-        commands = members.map { $0.commands[0] }
         startedAt = now
+    }
+
+    convenience init(_ number: UInt64, pipeline: PipelineBatch) {
+        self.init(number, pipeline.commands)
+        isPipeline = true
+    }
+
+    private init(_ number: UInt64, _ commands: [Command]) {
+        self.number = number
+        self.commands = commands
         isTransaction = true
         hasWaited = false
         once = nil
@@ -194,7 +205,7 @@ final class Attempt {
     var readsAtLeaders = false
     /// Its rounds cost little, so that only a script with many calls gains from `KeyCopies`.
     var defersCopies = false
-    /// When it fails if it has not reached the decision: it has riders, or reads without locks.
+    /// When it fails if it has not reached the decision: it has riders, reads without locks, or runs a pipeline.
     var givesWayAt = Instant.distantFuture
 
     /// - Parameter home: by default the group of the first key, or of slot 0.
@@ -205,6 +216,10 @@ final class Attempt {
         self.home =
             home ?? job.firstKey.map(environment.group) ?? GroupID(environment.map.groups[0].id)
         isShared = job.isReadOnly
+        if job.isPipeline {
+            givesWayAt =
+                environment.now + Interval(nanoseconds: environment.timeout.nanoseconds / 4)
+        }
         self.environment = environment
     }
 

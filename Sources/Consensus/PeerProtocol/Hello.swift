@@ -72,7 +72,7 @@ public struct Hello: Equatable, Sendable {
     /// increases when the last member is upgraded. Until then nobody sends or logs anything newer.
     /// So nodes can be upgraded one after the other, and downgraded only until the last one is
     /// upgraded. This frame is the same in all versions, except that newer ones may append fields.
-    public static let versions: ClosedRange<UInt32> = 6...6
+    public static let versions: ClosedRange<UInt32> = 6...7
     /// Frozen with version 0.1: a change of a format needs a new cluster version. Builds from before have a lower number,
     /// and are refused.
     public static let formatRevision: UInt64 = 11

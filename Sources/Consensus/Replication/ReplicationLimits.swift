@@ -3,6 +3,9 @@ internal import Bytes
 /// The limits of replicas, each with its reason and what happens when it is reached. Those about applied entries
 /// are part of the log's meaning: all replicas must have the same.
 public enum ReplicationLimits {
+    /// How long the clients of a node that has missed an offer are skipped, unless it sends news earlier. Each further attempt
+    /// delays the waiters behind them by an election timeout.
+    static let offerRetryInterval = Interval.seconds(2)
     /// How long a witness leads without a node with keys that takes its entries, before it lets another witness try.
     static let witnessTimeout = Interval.seconds(1)
     /// Bytes of replies that the deduplication table keeps for one origin. The oldest are dropped

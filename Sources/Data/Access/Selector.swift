@@ -125,7 +125,8 @@ public struct Selector: Sendable {
         case .node(.changes):
             let prefix = request[1].copied
             return permitsAll(beginningWith: prefix, writes: false) ? nil : Denial(.key, prefix)
-        case .node(.snapshot), .node(.sync), .node(.archive):
+        // A filtered RANDOMKEY would reply nil, which means that the database is empty.
+        case .node(.snapshot), .node(.sync), .node(.archive), .everyGroup(.randomKey):
             return readsAllKeys ? nil : Denial(.key, Array("*".utf8))
         case .keyed where spec.crossGroup == .sort:
             return readsAllKeys ? nil : Self.sortDenial(of: request)

@@ -7,6 +7,10 @@ public import Tenants
 ///
 /// The key K of the tenant T counts as `etcd:T:K`. etcd's requests name ranges, so only literal patterns and `prefix*` grant
 /// anything. As with etcd's roles, rights add up: over patterns, and over all selectors that permit the command.
+///
+/// A tenant may hold the secrets of a Kubernetes cluster, so rules that were written for Redis keys, such as `~* +@read`, grant
+/// nothing. Either the pattern begins with `etcd:`, or the selector names `skein.etcd`, or the user is an administrator, who
+/// could change its own rules anyway.
 public struct TenantRights {
     /// Ascending; they neither overlap nor touch.
     public let readable, writable: [KeyRange]
@@ -15,12 +19,19 @@ public struct TenantRights {
         let namespace = Self.name(of: [], in: tenant)
         var readable: [KeyRange] = []
         var writable: [KeyRange] = []
+        let isAdministrator = user.permits(command: Self.setUser)
         for selector in user.rules.selectors where selector.commands[spec.id] {
-            if selector.hasAllKeys {
+            let isExplicit =
+                isAdministrator
+                || selector.commandRules.contains {
+                    $0.elementsEqual("+skein.etcd".utf8) || $0.elementsEqual("+\(spec.name)".utf8)
+                }
+            if selector.hasAllKeys, isExplicit {
                 readable.append(.all)
                 writable.append(.all)
             }
-            for pattern in selector.keys {
+            for pattern in selector.keys
+            where isExplicit || pattern.glob.prefix.starts(with: "etcd:".utf8) {
                 guard let range = Self.range(of: pattern.glob, under: namespace) else { continue }
                 if pattern.reads { readable.append(range) }
                 if pattern.writes { writable.append(range) }
@@ -29,6 +40,8 @@ public struct TenantRights {
         self.readable = Self.union(of: readable)
         self.writable = Self.union(of: writable)
     }
+
+    private static let setUser = CommandTable.all.first { $0.name.description == "acl|setuser" }!
 
     /// Whether the user may use no key at all.
     public var isEmpty: Bool { readable.isEmpty && writable.isEmpty }

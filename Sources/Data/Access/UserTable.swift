@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cryptography
 
 /// All ACL users. A value: a change makes a new table, which reaches the nodes through the cluster's settings.
 public struct UserTable: Sendable {
@@ -117,9 +118,24 @@ public struct UserTable: Sendable {
         all.insert(User(name, rules), at: position(of: name))
     }
 
-    /// `requirepass`; empty for none.
+    /// The first cluster version whose nodes all accept a digest as `requirepass`.
+    public static let hashedPasswordsSince: UInt32 = 7
+    private static let digestPrefix = "sha256:"
+
+    /// `requirepass` as `sha256:` and 64 hexadecimal digits. A value that is empty, or has that form, stays as it is.
+    public static func hashed(password: String) -> String {
+        let digits = password.utf8.dropFirst(digestPrefix.utf8.count)
+        let isDigest =
+            password.utf8.starts(with: digestPrefix.utf8) && digits.count == 2 * Digest.byteCount
+            && digits.allSatisfy("0123456789abcdef".utf8.contains)
+        return password.isEmpty || isDigest
+            ? password : digestPrefix + Digest.sha256(Array(password.utf8)).hexadecimal
+    }
+
+    /// `requirepass`, or its digest; empty for none.
     public mutating func setDefaultPassword(_ password: String) {
-        let rules = ["resetpass", password.isEmpty ? "nopass" : ">" + password]
+        let digest = Self.hashed(password: password).dropFirst(Self.digestPrefix.count)
+        let rules = ["resetpass", password.isEmpty ? "nopass" : "#\(digest)"]
         guard (try? set(User.defaultName, rules.map { Array($0.utf8) })) != nil else {
             invariantFailed("a password is refused")
         }

@@ -2,7 +2,7 @@
 /// without a default, so the compiler tells when one has no reply.
 public enum NodeCommand: Sendable {
     case ping, echo, time, hello, auth, select, reset, quit
-    case readonly, readwrite, consistency
+    case readonly, readwrite, consistency, pipelineOrder
     case multi, exec, discard, unwatch
     /// SKEIN.ONCE with EXEC. Any other command in it goes to the group of its keys.
     case once

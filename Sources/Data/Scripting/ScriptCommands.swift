@@ -155,6 +155,10 @@ struct ScriptCommands: ~Copyable {
         case .needsLog, .waits: return result
         case .refused: calls.countRejected(spec)
         case .replied, .wrote, .published:
+            if let user = call.user, user.mustFilter(spec) {
+                let all = reply.bytes.take()
+                user.filter(all.readable, of: spec, into: &reply.bytes)
+            }
             calls.count(spec, hasFailed: isError)
             if call.isMonitored { calls.trace(request, database: database) }
         }

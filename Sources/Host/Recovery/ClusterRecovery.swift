@@ -19,7 +19,7 @@ public enum ClusterRecoveryError: Error, Equatable, CustomStringConvertible, Sen
         switch self {
         case .unbound: "the directory belongs to no cluster: there is nothing to recover"
         case .alone(let name):
-            "nothing to do: the cluster of this directory consists of \(name) alone. Start it"
+            "nothing to do: the cluster of this directory consists of \(name) alone. Start it, or if it is a copy, give it its own identity with another --node-name"
         case .unusable(let what): what
         }
     }
@@ -171,7 +171,8 @@ extension ClusterRecovery {
                             clientPort: node.clientPort, storeID: storeID.raw)
                     ], groups: merges.groups.map { $0.alone(on: id) }, lastGroup: merges.lastGroup,
                     epoch: epoch,
-                    replicationFactor: old.replicationFactor, settings: settings ?? old.settings)
+                    replicationFactor: old.replicationFactor,
+                    settings: (settings ?? old.settings).holdingEviction)
             } catch { throw .unusable("\(node.name) cannot be the name of a node: \(error)") }
             var encoded = ByteBuffer()
             map.encode(into: &encoded)
@@ -210,7 +211,8 @@ extension ClusterRecovery.Plan {
                 "\(member.name) is a witness and has no keys: use another node's directory, or restore a backup"
             )
         }
-        guard old.staying.count > 1 || log.wasCut || !history.distrusted.isEmpty else {
+        let isRenamed = nodeName != nil && nodeName != member.name
+        guard old.staying.count > 1 || isRenamed || log.wasCut || !history.distrusted.isEmpty else {
             throw .alone(member.name)
         }
         let elsewhere = old.groups.filter { !$0.placement.names(member.id) }

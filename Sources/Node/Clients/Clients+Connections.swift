@@ -121,6 +121,29 @@ extension Clients {
         closeIfDone(index, &context)
     }
 
+    /// The client's socket broke. Returns whether the session must live on without it.
+    ///
+    /// Redis executes a short pipeline before it can notice that the client is gone, and some clients rely on that. Here the
+    /// first reply may provoke a reset while later commands still wait for their turn, or a transaction has yet to publish.
+    public mutating func outlivesSocket(
+        _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
+    ) -> Bool {
+        guard let index = sessions.index(of: session), !sessions[index].isClosing,
+            !sessions[index].isUnauthenticated,
+            !sessions[index].pipeline.isBlocked,
+            sessions[index].pipeline.inFlight > 0 || sessions[index].pipeline.completing != nil
+                || sessions[index].lists.isReady
+        else { return false }
+        outputQueued(0, for: session, &context)
+        if sessions[index].input.bytes.count > EngineLimits.abandonedInputBytesMax {
+            drain(index, &context)
+        }
+        inputEnded(session, &router, &context)
+        sessions.markFlushing(index)
+        context.hasMoreWork = true
+        return true
+    }
+
     /// Closes client connections once this node is removed from the cluster and will get no more replies. Otherwise
     /// clients would wait forever, and Sentinel clients would not look for another master. Clients of `redirect-port`
     /// are redirected instead, unless blocked or subscribed, and the operator who removes the node stays connected to

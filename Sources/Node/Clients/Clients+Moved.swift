@@ -85,6 +85,8 @@ extension Clients {
             return
         }
         var isFirst = true
+        var previous: GroupID?
+        let isStrict = sessions[index].pipelineOrder(context) == .strict
         while let moved = router.moved.first(of: session),
             moved.isReturned || isRoutable(moved, router, context)
         {
@@ -92,15 +94,23 @@ extension Clients {
             if owner == nil, router.hasUncertainWrites(session) { return }
             let goesAlone = owner == nil || moved.large != nil
             if !isFirst,
-                goesAlone
+                goesAlone || isStrict && owner != previous
                     || !sessions[index].pipeline.inProgress.accepts(
                         moved.queue, owner ?? .undetermined)
             {
                 return
             }
-            isFirst = false
             router.moved.removeFirst(of: session)
             sessions[index].pipeline.moved -= 1
+            // Otherwise each command for an unavailable group would delay the rest by another timeout.
+            if let owner, router.routes[owner].isStalled, moved.client == nil,
+                moved.item.queuedAt + context.configuration.requestTimeout <= context.now.boot
+            {
+                timeOut(moved.item, of: .undetermined, Self.downError, &router, &context)
+                continue
+            }
+            isFirst = false
+            previous = owner
             if let owner {
                 moved.withCommand { resend(moved, $0, to: owner, index, &router, context) }
             } else {
@@ -197,7 +207,14 @@ extension Clients {
     mutating func expireMoved(
         since limit: Instant, _ router: inout Router, _ context: inout NodeContext
     ) {
-        for command in router.moved.takeOld(since: limit) {
+        for session in router.moved.clients { resend(session, &router, &context) }
+        // The others wait for their own earlier commands, which have timeouts of their own.
+        let stuck = router.moved.clients.filter { session in
+            sessions.index(of: session).map {
+                sessions[$0].pipeline.moved == sessions[$0].pipeline.inProgress.count
+            } ?? true
+        }
+        for command in router.moved.takeOld(since: limit, of: stuck) {
             if let index = sessions.index(of: command.item.session) {
                 sessions[index].pipeline.moved -= 1
             }

@@ -28,6 +28,7 @@ extension Clients {
                 sessions.markReady(index)
             }
             return
+        case .offered: return router.routes[group].blocked.acceptOffer(sequence)
         case .unserved:
             guard let reply = router.unservedReply(group, sequence, reply) else { return }
             return deliver(
@@ -197,7 +198,8 @@ extension Clients {
             case .complete, .tooLong: nil
             case .evicted: "UNCERTAIN The command was executed at most once, its reply is lost"
             case .moved, .returned: "TRYAGAIN The slot moved, the command was not executed"
-            case .piece, .skipped, .waits, .unserved: invariantFailed("no reply was delivered")
+            case .piece, .skipped, .waits, .offered, .unserved:
+                invariantFailed("no reply was delivered")
             }
         let kind =
             error.map { context.diagnostics.commands.judge(error: $0) }
@@ -251,6 +253,12 @@ extension Clients {
             subscriptions.countReceivers(of: $0, $1)
         }
         for (item, reply) in replies {
+            if let index = sessions.index(of: item.session),
+                let batch = sessions[index].pipeline.batch.take()
+            {
+                finish(batch, item, reply, of: index, &router, &context)
+                continue
+            }
             let ahead = Announcement.bytes(aheadOf: reply.span)
             guard
                 let (index, ticket) = receiver(

@@ -172,6 +172,11 @@ extension Clients {
             if let waiter = router.requests.end(number, .error(error)) { wake(waiter) }
             return
         }
+        if let index = sessions.index(of: item.session),
+            item.command == CommandStatistics.none || !CommandTable.all[Int(item.command)].isEtcd
+        {
+            sessions[index].info.timedOutAt = context.now.boot
+        }
         context.diagnostics.count(.timedOutCommands)
         refuse(item, of: group, error, &context)
     }

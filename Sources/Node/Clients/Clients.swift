@@ -30,6 +30,8 @@ public struct Clients: ~Copyable {
     public var resumedAt = Instant(nanoseconds: .min)
     /// See `dismissClients`.
     var hasDismissedClients = false
+    /// Since when this node has been without a quorum: see `watchQuorum`.
+    var quorumLostAt: Instant?
     /// `import-mode`, as of the last change of the configuration.
     var isImporting = false
     /// Scratch list for `deliverPushes`: the sessions that received a push.

@@ -1,3 +1,4 @@
+internal import Bytes
 public import Cluster
 public import Commands
 internal import Configuration
@@ -11,7 +12,8 @@ public import Routing
 /// MOVED instead of forwarding.
 ///
 /// A node still forwards while it has no redirect target: there is no leader, no link to it, or the leader has no
-/// redirect port. So these clients also see a failover as a pause rather than as errors.
+/// redirect port. So these clients also see a failover as a pause rather than as errors. But a node that is isolated redirects
+/// to a node that it cannot reach, since the quorum can only be there.
 public enum Redirects {
     public static let crossSlot: StaticString =
         "CROSSSLOT Keys in request don't hash to the same slot"
@@ -26,8 +28,10 @@ public enum Redirects {
     /// - Parameters:
     ///   - secure: whether to name TLS ports.
     ///   - followerReads: whether the client has sent READONLY.
+    ///   - staleReads: whether it has chosen reads that need no quorum.
     public static func direct(
         _ request: Request, _ spec: CommandSpec, secure: Bool, followerReads: Bool,
+        staleReads: Bool,
         _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> Direction {
@@ -40,6 +44,11 @@ public enum Redirects {
         }
         guard isOne || context.configuration.crossSlot else { return .refused("\(crossSlot)") }
         let group = context.cluster.group(of: slot)
+        if !staleReads || spec.isWrite,
+            let node = nodeBeyondPartition(for: group, replicas, context)
+        {
+            return .refused(redirect(slot, to: node, secure: secure, context))
+        }
         let readsHere =
             followerReads && spec.flags.contains(.readonly)
             && replicas.contains(group) && !context.configuration.witness
@@ -67,6 +76,18 @@ public enum Redirects {
             return redirect(slot, to: node, secure: secure, context)
         }
         return nil
+    }
+
+    /// While this node is isolated, a replica of the group that it cannot reach. Some of those may be down, so they take turns.
+    private static func nodeBeyondPartition(
+        for group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> NodeID? {
+        guard context.cluster.isIsolated, !context.reachesMajority else { return nil }
+        let nodes = replicas.holders(of: group, context).filter {
+            !context.reaches($0) && context.cluster.hello(of: $0)?.redirects.port ?? 0 != 0
+        }
+        return nodes.isEmpty
+            ? nil : nodes[Int(context.now.boot.milliseconds.magnitude / 1000) % nodes.count]
     }
 
     private static func redirect(
@@ -139,6 +160,7 @@ public enum Redirects {
     static func master(
         of group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> NodeID {
+        if let node = nodeBeyondPartition(for: group, replicas, context) { return node }
         if let leader = replicas.leader(of: group, context), isNamed(leader, context) {
             return leader
         }

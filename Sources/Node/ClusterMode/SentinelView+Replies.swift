@@ -28,6 +28,7 @@ extension SentinelView {
         case (.address, nil): reply.nullArray()
         case (_, nil): reply.error("ERR No such master with that name")
         case (.address, let view?):
+            guard view.hasMaster else { return reply.nullArray() }
             reply.array(2)
             reply.bulk(view.master.host)
             reply.bulk("\(view.master.port)")

@@ -7,7 +7,8 @@ internal import Raft
 /// The cluster as Redis's Sentinels would describe it: one master, and the other nodes as its replicas.
 ///
 /// Any node would do as master, since all of them serve reads and writes. The leader of the group of slot 0 is chosen
-/// because it replies fastest and all nodes agree on it. While it is unreachable, each node names itself.
+/// because it replies fastest and all nodes agree on it. While it is unreachable, each node that reaches a majority names
+/// itself. The others name no master, so that clients ask the next Sentinel.
 public struct SentinelView {
     struct Place: Equatable {
         var id: String
@@ -22,6 +23,8 @@ public struct SentinelView {
     /// The position in `places`.
     private let masterAt: Int
     private let ownAt: Int
+    /// False if this node knows no node that can serve; `master` is then this node, and flagged as down.
+    public let hasMaster: Bool
     private let places: [Place]
 
     /// Nil while the node belongs to no cluster.
@@ -37,7 +40,8 @@ public struct SentinelView {
         places = map.members.map {
             Place(
                 id: PublicID.id(of: $0, map), host: $0.host,
-                port: context.clientPort(of: $0, secure: secure), isUp: context.isLinked(to: $0),
+                port: context.clientPort(of: $0, secure: secure),
+                isUp: context.reaches(NodeID($0.id)),
                 distance: context.listingDistance(to: NodeID($0.id)))
         }
         ownAt = own
@@ -45,11 +49,18 @@ public struct SentinelView {
             replicas.leader(of: GroupID(group.id), context)
                 ?? group.parent.flatMap { replicas.leader(of: GroupID($0), context) }
         }
-        let leaderAt = map.members.firstIndex { $0.id == leader?.raw }
-        masterAt = leaderAt.flatMap { [places] in places[$0].isUp ? $0 : nil } ?? own
+        let leaderAt = map.members.firstIndex { $0.id == leader?.raw }.flatMap { [places] in
+            places[$0].isUp ? $0 : nil
+        }
+        hasMaster = leaderAt == nil ? context.reachesMajority : context.reachesQuorum(replicas)
+        masterAt = hasMaster ? leaderAt ?? own : own
     }
 
-    var master: Place { places[masterAt] }
+    var master: Place {
+        var place = places[masterAt]
+        place.isUp = hasMaster
+        return place
+    }
     var own: Place { places[ownAt] }
     var replicas: [Place] { others(than: masterAt) }
     var sentinels: [Place] { others(than: ownAt) }

@@ -76,6 +76,12 @@ extension Engine {
         clients.inputEnded(session, &router, &context)
     }
 
+    /// The client's socket broke. If this returns true, the session still has commands to finish: the host discards its
+    /// output until the engine closes it. Otherwise the host calls `close`.
+    public mutating func outlivesSocket(_ session: SessionID) -> Bool {
+        clients.outlivesSocket(session, &router, &context)
+    }
+
     /// Whether the session is open and has a user.
     public func isAuthenticated(_ session: SessionID) -> Bool { clients.isAuthenticated(session) }
 

@@ -54,6 +54,7 @@ extension Engine {
         case .readonly: return clients.setFollowerReads(index, true, &context)
         case .readwrite: return clients.setFollowerReads(index, false, &context)
         case .consistency: return clients.setConsistency(index, request, &context)
+        case .pipelineOrder: return clients.setPipelineOrder(index, request, &context)
         case .multi: return clients.beginTransaction(index, &context)
         case .exec: return clients.executeTransaction(index, &router, groups.replicas, &context)
         case .discard: return clients.discardTransaction(index, &context)

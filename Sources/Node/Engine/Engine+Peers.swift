@@ -226,6 +226,15 @@ extension Engine {
         }
     }
 
+    /// The random numbers of this process, and of the last process of each peer that has sent it heartbeats. They are not
+    /// derived from the data directory, so a copy of the cluster has none of them.
+    var knownProcesses: [UInt64] {
+        let hellos = peers.all.compactMap(\.hello).filter {
+            context.liveness.boot(of: NodeID($0.node)) == $0.boot
+        }
+        return [membership.identity.process] + hellos.map(\.process)
+    }
+
     /// All nodes of the cluster, including those that are leaving; empty before genesis.
     public var memberIDs: [NodeID] { membership.map?.members.map { NodeID($0.id) } ?? [] }
 

@@ -310,6 +310,7 @@ extension Engine {
         if peers.watch(&context) {
             groups.replicas.withControl { membership.peersWatched(&$0, &peers, &context) }
             groups.considerPromises(now: context.now.boot, context)
+            clients.watchQuorum(groups.replicas, &context)
             // Not in every turn: at the limit it can change with each command.
             let refusal = context.growthRefusal(asLeaderOf: groups.replicas)
             if exchange(&context.capacity.announcedRefusal, with: refusal) != refusal {

@@ -56,7 +56,9 @@ extension Membership {
         }
         guard holders.contains(where: { !$0.isWitness }) else { return }
         let ranges = SlotRange.even(groups: context.configuration.initialGroups)
-        let settings = ClusterSettings(firstValues(beside: ClusterSettings(), context))
+        let settings = ClusterSettings(
+            Self.hashingPassword(
+                in: firstValues(beside: ClusterSettings(), context), clusterVersion: version))
         let policies = (try? PlacementPolicies(parsing: settings.values)) ?? PlacementPolicies()
         let groups =
             PlacementPlanner.found(

@@ -18,6 +18,8 @@ internal import Replication
 /// A node with an empty directory is an *applicant* if the map knows its name or SKEIN.MEET named it. Its link stays
 /// open, but it does not participate. It is sent the map once the map lists it (`Membership+Joining.swift`).
 ///
+/// A process counts as a member only if the member's address leads to it (`Membership+Addresses.swift`).
+///
 /// A directory that was rolled back to an older copy has forgotten what it promised since, and is
 /// refused permanently (S21): see `SeenStart` and `Expulsion`.
 ///
@@ -44,6 +46,7 @@ extension Membership {
         let peer =
             peers.links.index(of: link).flatMap { peers.links[$0].peer ?? peers.links[$0].dialed }
             ?? dialed
+        let wasOpen = peers.links.index(of: link) != nil
         peers.links.remove(link)
         if let dialed, pendingJoins.lost(dialed, now: context.now.boot) {
             context.reconcile(at: context.now.boot)
@@ -58,8 +61,12 @@ extension Membership {
             orders.append(.linkDown(peer))
         }
         context.reconcile(at: context.now.boot)
+        let isClaimed = !peers.links.claims(to: peer).isEmpty
+        if isClaimed, !wasOpen { noteUnverified(at, &peers, &context) }
         // Do not dial when another link has replaced this one: the two would close each other forever.
-        if id < peer, peers[at].link == nil, status.expulsion == nil, !peers[at].isReplaced {
+        if id < peer && peers[at].link == nil || isClaimed, status.expulsion == nil,
+            !peers[at].isReplaced
+        {
             peers.dialAgain(at, now: context.now.boot)
         }
     }
@@ -147,6 +154,8 @@ extension Membership {
         case admit
         /// Keep the link until it is known whether the other end is or becomes a member.
         case hold
+        /// Keep the link until it is known whether the member's address leads to the other end.
+        case verify
         case refuse(String)
         case expel(Expulsion)
     }
@@ -272,30 +281,39 @@ extension Membership {
             "node-name \(hello.name.printable) is that of node \(known.id.raw) at \(known.host):\(known.port): start it with another name, or SKEIN.FORGET that node first"
     }
 
-    /// A second process on a copy of a member's directory must neither replace the running member, nor make it look rolled back.
-    private func objection(
-        toCopy hello: Hello, over index: Int, _ peers: borrowing Peers,
-        _ context: borrowing NodeContext
-    ) -> String? {
-        let node = NodeID(hello.node)
-        guard peers.links[index].dialed == nil, peers.isLinked(node),
-            let known = peers.hello(of: node),
-            known.storeID == hello.storeID, known.process != hello.process,
-            context.liveness.isUp(node, now: context.now.boot),
-            context.liveness.boot(of: node) == known.boot
-        else { return nil }
-        return
-            "\(known.name) is running already: this one was started on a copy of its data directory"
+    /// Adds the address check to a verdict. A copy of a member's directory must neither replace the member, nor make it look
+    /// rolled back.
+    private func checkAddress(
+        _ verdict: Verdict, _ hello: Hello, over index: Int, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> Verdict {
+        switch verdict {
+        case .admit, .expel(.rolledBack): break
+        case .hold, .verify, .refuse, .expel(.removed): return verdict
+        }
+        guard isVerified(hello, over: index, peers) else {
+            return objection(toClaim: hello, over: index, peers, context).map(Verdict.refuse)
+                ?? .verify
+        }
+        if case .expel = verdict {
+            // The node believes the notice only over a link that it has dialed itself.
+            for claim in peers.links.claims(to: NodeID(hello.node))
+            where claim != index && peers.links[claim].applicant?.process == hello.process {
+                sendRemovalNotice(claim, .rolledBack, &peers)
+            }
+        }
+        settleClaims(with: hello, except: index, &peers)
+        return verdict
     }
 
     /// Handles the first hello on a link: admits the peer, holds it as an applicant, or turns it away.
     mutating func admit(
         _ hello: Hello, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        switch objection(toCopy: hello, over: index, peers, context).map(Verdict.refuse)
-            ?? judge(hello, dialed: peers.links[index].dialed, context)
-        {
+        let verdict = judge(hello, dialed: peers.links[index].dialed, context)
+        switch checkAddress(verdict, hello, over: index, &peers, &context) {
         case .admit: break
+        case .verify: return verify(hello, over: index, &peers, &context)
         case .hold:
             peers.links[index].hold(hello)
             context.reconcile(at: context.now.boot)

@@ -32,11 +32,12 @@ extension Membership {
             guard peers.links[index].peer != nil || peers.links[index].applicant != nil else {
                 throw .invalid("frame before hello")
             }
-            try receiveMap(body, known, &peers, &context)
-            return
+            guard !peers.links[index].isClaim else { return }
+            return try receiveMap(body, known, over: index, &peers, &context)
         }
         guard status.mayEnter, identity.isStarted,
-            let hello = peers.links[index].applicant, hello.membership == .bound
+            let hello = peers.links[index].applicant, hello.membership == .bound,
+            !peers.links[index].isClaim
         else { return }
         let map = try ClusterMap(decoding: body)
         guard map.clusterID == (hello.cluster0, hello.cluster1),
@@ -63,20 +64,25 @@ extension Membership {
     /// Adopts a newer map from a peer. The peer has applied it, so it is committed; this node's log
     /// reaches it later.
     private mutating func receiveMap(
-        _ body: Span<UInt8>, _ known: ClusterMap, _ peers: inout Peers, _ context: inout NodeContext
+        _ body: Span<UInt8>, _ known: ClusterMap, over link: Int, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) throws(DecodeError) {
         let told = try ClusterMap(decoding: body)
         guard identity.isStarted, status.membership == .bound, status.muteReason == nil,
             status.expulsion == nil,
             told.clusterID == known.clusterID, told.isNewer(than: known)
         else { return }
+        guard peers.links[link].peer != nil || trusts(unverified: told, known, context) else {
+            // The sender connects again, and repeats its map.
+            return peers.links.closeAfterFlush(link)
+        }
         context.log(.notice, "map-received members=\(told.members.count) epoch=\(told.epoch)")
         changeNodes(to: told, body.copied, &peers, &context)
         guard status.expulsion == nil else { return }
         // Close pending connections from members, so that they start over: everything that they
         // sent so far was ignored.
         for index in peers.links.openIndices
-        where peers.links[index].applicant?.membership == .bound {
+        where peers.links[index].applicant?.membership == .bound && !peers.links[index].isClaim {
             peers.links.closeAfterFlush(index)
         }
     }
@@ -119,7 +125,7 @@ extension Membership {
         where !peers.links[index].isClosing && peers.links[index].peer == nil {
             guard let hello = peers.links[index].applicant else { continue }
             // A member that joined while this node was away: see `receiveMap`.
-            guard hello.membership != .bound else { continue }
+            guard hello.membership != .bound, !peers.links[index].isClaim else { continue }
             isWaiting = true
             if let member = map.member(storeID: hello.storeID.raw), !member.isLeaving {
                 guard !peers.links[index].isWelcomed else { continue }

@@ -48,8 +48,15 @@ extension Membership {
                 "node-added node=\(member.id) name=\(member.name) addr=\(member.host):\(member.peerPort)"
             )
         }
-        for member in map?.members ?? [] where next.member(member.id) == nil {
-            context.log(.notice, "node-removed node=\(member.id) name=\(member.name)")
+        for member in map?.members ?? [] {
+            guard let now = next.member(member.id) else {
+                context.log(.notice, "node-removed node=\(member.id) name=\(member.name)")
+                continue
+            }
+            guard (now.host, now.peerPort) != (member.host, member.peerPort) else { continue }
+            context.log(
+                .notice,
+                "node-moved node=\(now.id) name=\(now.name) addr=\(now.host):\(now.peerPort)")
         }
         let former = map
         let isRaised = map.map { $0.clusterVersion != next.clusterVersion } ?? false
@@ -75,6 +82,7 @@ extension Membership {
         var isPending =
             considerApplicants(map, &control, &peers, &context) || !pendingJoins.isEmpty
         if considerOwnPlace(map, &control, &peers, &context) { isPending = true }
+        if considerMoves(map, &control, &peers, &context) { isPending = true }
         // Normally the lower of two ids dials. But a node that lost its directory knows no peers, and nobody dials a
         // node that was removed.
         if peers.dialMissing(below: id, after: EngineLimits.linkTimeout, now: context.now.boot) {
@@ -93,6 +101,7 @@ extension Membership {
         var isPending = considerPlacements(map, &control, &peers, &context)
         if considerLeavers(map, &control, &peers, &context) { isPending = true }
         if considerVersion(map, &control, &peers, &context) { isPending = true }
+        if considerStoredPassword(map, &control, &peers, &context) { isPending = true }
         return isPending
     }
 

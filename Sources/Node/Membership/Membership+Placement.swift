@@ -74,6 +74,13 @@ extension Membership {
                     map, conditions(control.replicas, peers, context), atMost: 1
                 )
                 .isEmpty
+            let isSplitting = map.groups.contains {
+                map.isSplitting($0.id) || ranges.reason(forCutting: $0.id) != nil
+            }
+            if !isSplitting, !map.groups.contains(where: \.placement.isMoving) {
+                reviewMemory(map, present, &control, &peers, &context)
+            }
+            if map.settings.holdsEviction || present.awaitsLoads { loads.mustPlan = true }
             return false
         }
         if proposeNodes(decision.change, &control, &peers, &context) {
@@ -92,6 +99,40 @@ extension Membership {
                 "place group=\(decision.group) nodes=\(nodes) reason=\(decision.reason.rawValue)")
         }
         return true
+    }
+
+    /// Call when no replica is moving or about to. Reports a repair that waits for memory, and ends the hold on eviction once
+    /// the keys of a restored cluster fit its nodes.
+    private mutating func reviewMemory(
+        _ map: ClusterMap, _ conditions: Conditions, _ control: inout LeaderControl,
+        _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        let group = PlacementPlanner.groupShortOfMemory(map, conditions)
+        if exchange(&groupShortOfMemory, with: group) != group, let group {
+            context.log(
+                .warning,
+                "repair-needs-memory group=\(group) remedy=\"add a node, raise maxmemory or delete keys\""
+            )
+        }
+
+        guard map.settings.holdsEviction, loads.covers(map), !context.isLoading,
+            !context.capacity.memory.isExceeded,
+            peers.all.allSatisfy({ $0.hello?.refusesForMemory != true }),
+            PlacementPlanner.fitsMemory(map, conditions)
+        else { return }
+        // A replica that is still replaying its log looks smaller than it is.
+        for group in control.replicas.ids.data {
+            let applied = control.replicas[group].state.applied
+            guard control.replicas[group].core.leader != nil,
+                control.replicas[group].core.log.term(at: applied)
+                    == control.replicas[group].core.term
+            else { return }
+        }
+        let release = ClusterSettings.Change(
+            base: map.settings.version, token: context.random.next(),
+            values: [ClusterSettings.evictionHoldKey: []])
+        proposeNodes(.configure(release), &control, &peers, &context)
     }
 
     /// Logs new copysets, and the end of an operator's hold on merges. Returns whether such a change is pending.
@@ -184,6 +225,7 @@ extension Membership {
     ) -> Conditions {
         var conditions = Conditions()
         conditions.slight = context.limits.slightLoad
+        conditions.evicts = context.configuration.eviction.policy != .noEviction
         if let map { loads.describe(map, in: &conditions) }
         if context.configuration.autoSplit {
             conditions.mayMerge = context.configuration.autoMerge

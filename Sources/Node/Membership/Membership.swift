@@ -61,6 +61,8 @@ public struct Membership: ~Copyable {
     var vacatedAt = Instant(nanoseconds: .min)
     /// The version of the system group's map that this node examined last.
     var examinedVersion = 0
+    /// The group for which `repair-needs-memory` was logged last.
+    var groupShortOfMemory: UInt32?
     var orders: [Order] = []
     private var isViewStale = true
     private let addressOnly = AddressOnly()

@@ -61,13 +61,19 @@ public struct Roster {
             var found = Member(
                 id: NodeID(member.id), name: member.name, host: member.host,
                 port: Int(member.peerPort), isLeaving: member.isLeaving)
-            if map.founders.contains(member.id),
-                let named = configuration.initialCluster.first(where: { $0.name == member.name })
-            {
-                (found.host, found.port) = (named.host, named.port)
+            if let address = configuredAddress(of: member.id, in: map, configuration) {
+                (found.host, found.port) = address
             }
             return found
         }
+    }
+
+    /// A founder's address in `initial-cluster`; nil if it has none there, or if the node is not a founder.
+    static func configuredAddress(
+        of node: UInt16, in map: ClusterMap, _ configuration: Configuration
+    ) -> (host: String, port: Int)? {
+        guard map.founders.contains(node), let name = map.member(node)?.name else { return nil }
+        return configuration.initialCluster.first { $0.name == name }.map { ($0.host, $0.port) }
     }
 
     /// Whether the directory that sent `hello` has forgotten a start of its own.

@@ -48,6 +48,8 @@ public struct ClusterView {
     public var muteReason: String?
     /// Whether the node has been permanently expelled from the cluster.
     public var isExpelled = false
+    /// The node has been without a quorum for `EngineLimits.isolationTime`, and sends its clients elsewhere.
+    public var isIsolated = false
     /// The log may lack entries that this node acknowledged, so it does not vote until it has caught up.
     public var mayLackEntries = false
     /// The logged commands that no replica executes, ascending.

@@ -32,7 +32,8 @@ public struct CommandIntake: ~Copyable {
     ) {
         do throws(DecodeError) {
             try replicas[group].receive(
-                news: news, from: context.origin, refusing: context.growthRefusal(in: group),
+                news: news, from: context.origin, clusterVersion: context.cluster.clusterVersion,
+                refusing: context.growthRefusal(in: group),
                 now: context.now.boot)
         } catch {
             invariantFailed("own news cannot be read: \(error)")

@@ -37,9 +37,10 @@ public enum EngineLimits {
     /// the origin.
     public static let fragmentWindowBytes = 2 << 20
     /// Bytes of one origin's in-flight commands for one group: half a second's worth at a hundred thousand small
-    /// transactions per second. Beyond it, commands are refused if the queue is draining slowly (see `ReplyRate`);
-    /// otherwise the node applies backpressure by not reading from the sessions.
+    /// transactions per second. Beyond it, the node applies backpressure by not reading from the sessions.
     static let queueBytesMax = 32 << 20
+    /// The most input that is still executed after its connection has broken. Redis reads as much at a time.
+    public static let abandonedInputBytesMax = 16 << 10
     /// How often sessions that wait for space in a queue try again.
     public static let blockedRetryInterval = Interval.milliseconds(50)
     /// Bytes of completed commands that a queue keeps because an older one has no reply yet. Beyond
@@ -49,6 +50,15 @@ public enum EngineLimits {
     static let sessionInFlightMax = 4096
     /// The initial in-flight limit for a session whose commands go to several groups: see `ReplyOrder.window`.
     public static let inFlightAcrossGroupsMin = 128
+    /// Commands that are examined to decide whether a pipeline is worth a `PipelineBatch`.
+    public static let pipelineLookahead = 32
+    /// Commands and bytes of arguments in one such batch; further commands wait for the next. Its keys stay locked for
+    /// three rounds, so it must not take long. It has at most `inFlightAcrossGroupsMin` reads, whose replies may be large.
+    public static let pipelineBatchCommands = 1024
+    public static let pipelineBatchBytes = 256 << 10
+    /// How long a node must have been without a quorum before it sends its clients elsewhere. It is several times as
+    /// long as an election.
+    public static let isolationTime = Interval.seconds(2)
     /// The window grows beyond that minimum as long as its replies are expected to total fewer bytes than this.
     public static let earlyReplyBytes = 1 << 20
     /// Bytes of entries applied in one turn, all groups together; at least one entry. The rest

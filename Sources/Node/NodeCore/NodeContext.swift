@@ -210,7 +210,9 @@ public struct NodeContext: ~Copyable {
         case .volatileTTL: (order, onlyVolatile) = (.expiry, true)
         }
         // Outdated settings may lack the limit that protects a queue.
-        guard !configuration.acceptsOnlyImporter, access.isCurrent else { return nil }
+        guard !configuration.acceptsOnlyImporter, access.isCurrent, !access.holdsEviction else {
+            return nil
+        }
         return EvictionPolicy(
             order, onlyVolatile: onlyVolatile, samples: directives.samples,
             databases: directives.databases,

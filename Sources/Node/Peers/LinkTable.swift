@@ -48,6 +48,11 @@ public struct LinkTable: ~Copyable {
         return nil
     }
 
+    /// The links whose other end claims to be `peer`, and is not verified yet.
+    public func claims(to peer: NodeID) -> [Int] {
+        openIndices.filter { slots[$0].isClaim && slots[$0].applicant?.node == peer.raw }
+    }
+
     public subscript(index: Int) -> PeerLink {
         unsafeAddress { unsafe UnsafePointer(slots.unsafeAddress(of: index)) }
         unsafeMutableAddress { unsafe slots.unsafeAddress(of: index) }

@@ -34,6 +34,8 @@ public struct PeerLink: ~Copyable {
     /// The hello of a node that is not a peer yet, but may become one: it wants to join, it is a member of the cluster
     /// that this node waits to join, or this node's start is not durable yet.
     public private(set) var applicant: Hello?
+    /// The applicant says that it is a member, and this node has yet to find it at that member's address.
+    public private(set) var isClaim = false
     /// The applicant was sent the map.
     public private(set) var isWelcomed = false
     /// When the applicant's admission was last proposed.
@@ -67,8 +69,9 @@ public struct PeerLink: ~Copyable {
     // MARK: The other end
 
     /// Keeps the link open for an applicant: a node that is not a peer yet.
-    public mutating func hold(_ hello: Hello) {
+    public mutating func hold(_ hello: Hello, isClaim: Bool = false) {
         invariant(peer == nil, "a peer applies")
+        self.isClaim = isClaim
         applicant = hello
     }
 
@@ -77,6 +80,7 @@ public struct PeerLink: ~Copyable {
         invariant(!isClosing, "a link is admitted that is closing")
         peer = node
         self.region = region
+        isClaim = false
         applicant = nil
     }
 
@@ -90,7 +94,10 @@ public struct PeerLink: ~Copyable {
     public mutating func disown() { peer = nil }
 
     /// Call only through `LinkTable.closeAfterFlush`, which also notifies the host.
-    mutating func close() { isClosing = true }
+    mutating func close() {
+        isClosing = true
+        isClaim = false
+    }
 
     /// Records how many bytes the host has queued for the link.
     mutating func queued(_ bytes: Int) {

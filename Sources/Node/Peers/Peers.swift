@@ -100,7 +100,8 @@ public struct Peers: ~Copyable {
 
     // MARK: Dialing
 
-    private mutating func dial(_ at: Int, at moment: Instant) {
+    /// Schedules a dial. It is skipped if the peer has a link by then, unless another link claims to be the peer.
+    public mutating func dial(_ at: Int, at moment: Instant) {
         invariant(!all[at].isReplaced, "a replaced peer is dialed")
         all[at].dialAt = moment
     }
@@ -119,7 +120,7 @@ public struct Peers: ~Copyable {
         for at in all.indices {
             guard let dialAt = all[at].dialAt, dialAt <= now else { continue }
             all[at].dialAt = nil
-            guard all[at].link == nil else { continue }
+            guard all[at].link == nil || !links.claims(to: all[at].id).isEmpty else { continue }
             outbox.dials.append(Dial(peer: all[at].id, host: all[at].host, port: all[at].port))
         }
     }

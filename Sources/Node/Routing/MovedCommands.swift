@@ -110,9 +110,9 @@ public struct MovedCommands {
     }
 
     /// Removes and returns the commands queued at `limit` or earlier. Stops at each client's first blocking command.
-    public mutating func takeOld(since limit: Instant) -> [Command] {
+    public mutating func takeOld(since limit: Instant, of sessions: [SessionID]) -> [Command] {
         var old: [Command] = []
-        for session in clients {
+        for session in sessions {
             while let command = first(of: session), command.client == nil,
                 command.item.queuedAt <= limit
             {

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Configuration
 public import DequeModule
 public import NodeCore
 internal import PeerProtocol
@@ -55,6 +56,24 @@ public struct Route: ~Copyable {
         writes.byteCount + reads.byteCount + followerReads.byteCount + near.queue.byteCount
     }
 
+    /// Whether another command may be queued.
+    ///
+    /// Pipelines get only a part of the queue, so that they neither starve nor delay other clients. Those of all nodes together
+    /// also stay below the leader's limit of uncommitted bytes: a refusal makes a node retransmit its whole queue, and the
+    /// duplicates would crowd out new commands. With `queue-wait-limit`, shedding limits the queue instead.
+    public func hasCapacity(isPipelined: Bool, _ context: borrowing NodeContext) -> Bool {
+        let limit = context.limits.queueBytes
+        guard isPipelined, context.configuration.queueWaitLimit == .seconds(0) else {
+            return byteCount < limit
+        }
+        return byteCount * max(8, context.cluster.peers.count + 1) < limit
+    }
+
+    /// When the group last replied to a command.
+    public private(set) var progressAt = Instant(nanoseconds: .min)
+    /// A command has timed out since then.
+    public private(set) var isStalled = false
+
     /// How long a command that is queued now would wait: see `CommandQueue.expectedWait`.
     public func expectedWait(_ queue: OriginQueue, without own: Int, now: Instant) -> Interval? {
         switch queue {
@@ -91,7 +110,7 @@ public struct Route: ~Copyable {
     /// When the oldest awaited command was queued, or when it last made progress.
     var oldestAwaited: Instant? {
         var oldest: Instant?
-        if let item = writes.oldestAwaited { oldest = item.queuedAt }
+        if let since = writes.awaitedInVainSince { oldest = since }
         if let since = reads.awaitedInVainSince { oldest = min(oldest ?? since, since) }
         if let since = followerReads.awaitedInVainSince { oldest = min(oldest ?? since, since) }
         if let since = near.queue.awaitedInVainSince { oldest = min(oldest ?? since, since) }
@@ -168,18 +187,22 @@ public struct Route: ~Copyable {
         placedReads.firstIndex { $0.number == number }.map { placedReads.remove(at: $0).item }
     }
 
-    /// Times out the oldest write, if it was queued at `limit` or earlier.
+    /// Times out the oldest write, if its queue has made no progress since `limit`.
     mutating func giveUpWrite(
         queuedBefore limit: Instant
     ) -> (item: CommandQueue.Item, neverSent: Bool)? {
-        guard let write = writes.oldestAwaited, write.queuedAt <= limit else { return nil }
+        guard let since = writes.awaitedInVainSince, since <= limit else { return nil }
+        isStalled = true
         writesGivenUp += 1
         return writes.giveUp()
     }
 
     /// Times out the oldest read, if it has made no progress since `limit`.
     public mutating func giveUpRead(queuedBefore limit: Instant) -> CommandQueue.Item? {
-        if let since = reads.awaitedInVainSince, since <= limit { return reads.giveUp().item }
+        if let since = reads.awaitedInVainSince, since <= limit {
+            isStalled = true
+            return reads.giveUp().item
+        }
         if let since = followerReads.awaitedInVainSince, since <= limit {
             return followerReads.giveUp().item
         }
@@ -331,6 +354,8 @@ public struct Route: ~Copyable {
         _ queue: OriginQueue, _ sequence: UInt64, waitLimit: Interval, now: Instant
     ) -> CommandQueue.Item? {
         refusals = 0
+        progressAt = now
+        isStalled = false
         switch queue {
         case .writes:
             let item = writes.respond(sequence, waitLimit: waitLimit, now: now)

@@ -144,13 +144,18 @@ public struct Router: ~Copyable {
             Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds * 3))
     }
 
-    /// Times out the group's oldest write or placed read, if it was queued at `limit` or earlier.
+    /// When any group last replied to a command.
+    public var progressAt: Instant {
+        routes.active.reduce(Instant(nanoseconds: .min)) { max($0, routes[$1].progressAt) }
+    }
+
+    /// Times out the group's oldest write or placed read, if it has made no progress since `limit`.
     public mutating func giveUpOldest(
         _ group: GroupID, queuedBefore limit: Instant, _ intake: inout CommandIntake
     ) -> (item: CommandQueue.Item, neverSent: Bool)? {
         if let write = routes[group].giveUpWrite(queuedBefore: limit) { return write }
         guard intake.replicas.contains(group), let (number, read) = routes[group].placedReads.first,
-            read.queuedAt <= limit,
+            max(read.queuedAt, routes[group].writes.repliedAt) <= limit,
             intake.replicas[group].placedReadCount > 0,
             intake.replicas[group].placedRead(at: 0).number == number
         else { return nil }

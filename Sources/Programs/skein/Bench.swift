@@ -74,6 +74,7 @@ struct Bench: ParsableCommand {
         var progress = ProgressLine()
         defer { progress.end() }
         let connections = try (0..<clients).map { try database.connect(first: $0) }
+        for connection in connections { try connection.relaxPipelineOrder() }
         let batch = max(1, min(1000, (1 << 20) / max(1, size)))
         for first in stride(from: 0, to: reads > 0 ? keys : 0, by: batch) {
             progress.show(first, of: keys, "writing the keys")

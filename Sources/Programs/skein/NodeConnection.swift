@@ -228,6 +228,9 @@ final class NodeConnection {
 }
 
 extension NodeConnection {
+    /// Lets pipelined commands for different groups run concurrently. A server that refuses is only slower.
+    func relaxPipelineOrder() throws { _ = try call(all: [words("SKEIN.PIPELINE", "GROUP")]) }
+
     /// The fields of a section of INFO.
     func info(_ section: String) throws -> [String: String] {
         let pairs = try call(["INFO", section]).string.split(whereSeparator: \.isNewline).map {

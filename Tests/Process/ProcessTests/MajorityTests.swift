@@ -28,8 +28,9 @@ extension ProcessTests {
 
             survivors[2].kill()
             for node in survivors[..<2] {
-                let client = try node.client()
                 for command in [["SET", "refused:\(node.name)", "1"], ["GET", "through:0"]] {
+                    // An isolated node closes the connection after the error.
+                    let client = try node.client()
                     let start = ContinuousClock.now
                     let reply = try client.call(bytes: command.map { Array($0.utf8) })
                     let took = ContinuousClock.now - start

@@ -20,5 +20,6 @@ extension Scenario {
         + mergeCapacityScenarios + mergeProgressScenarios + policyScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
         + tieringScenarios + pairScenarios + etcdScenarios + copysetScenarios + cutScenarios
-        + archiveFeedScenarios
+        + archiveFeedScenarios + cloneScenarios + pipelineScenarios + isolationScenarios
+        + repairScenarios
 }

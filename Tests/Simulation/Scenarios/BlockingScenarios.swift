@@ -22,6 +22,14 @@ extension Scenario {
             "waiters-silent-node",
             "a follower freezes with its links open: its clients get no elements until it returns",
             play: waitersSilentNode),
+        Scenario(
+            "waiters-just-frozen",
+            "jobs are pushed right after a follower or only its loop has frozen, and then it dies: none is lost",
+            play: waitersJustFrozen),
+        Scenario(
+            "waiters-keep-order",
+            "clients of the leader wait behind clients of other nodes, whose offers take a round trip",
+            play: waitersKeepOrder),
     ]
 
     private static func element(_ reply: ParsedReply?) -> Int64? {
@@ -97,6 +105,60 @@ extension Scenario {
         let reply = try stage.awaitReplies(1, within: .seconds(3)).first
         try stage.expect(element(reply) == 2, "after the thaw: \(reply?.summary ?? "-")")
         stage.met("waiters that were skipped while their node was frozen")
+    }
+
+    private static func waitersJustFrozen(_ stage: Stage) throws(ScenarioError) {
+        let script = "return redis.call('RPUSH', KEYS[1], 1, 2, 3)"
+        for round in 0..<4 {
+            let leader = try stage.waitForLeader()
+            let others = stage.others(than: leader)
+            let key = "jobs\(round)"
+            for client in 1...3 {
+                try stage.connect(client, to: others[client / 3])
+                stage.send(client, ClientCommand("BLPOP", key, "0"))
+                stage.pass(.milliseconds(50))
+            }
+            try stage.connect(4, to: leader)
+            // A node whose loop hangs still sends heartbeats.
+            if round % 2 == 0 { stage.freeze(others[0]) } else { try stage.holdLoop(others[0]) }
+            try stage.call(
+                4,
+                round < 2
+                    ? ClientCommand("RPUSH", key, "1", "2", "3")
+                    : ClientCommand("EVAL", script, "1", key))
+            let reply = try stage.awaitReplies(3, within: .seconds(1)).first
+            try stage.expect(
+                element(reply) == 1, "round \(round): the live client got \(reply?.summary ?? "-")")
+            stage.kill(others[0])
+            let length = try stage.call(4, ClientCommand("LLEN", key))
+            try stage.expect(
+                length == .integer(2), "round \(round): \(length.summary) of 2 jobs are left")
+            stage.met("pushes before the freeze was noticed")
+            stage.start(others[0])
+            stage.pass(.seconds(2))
+        }
+    }
+
+    private static func waitersKeepOrder(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let others = stage.others(than: leader)
+        stage.simulation.network.slowDown(from: others[0], to: leader, by: .milliseconds(15))
+        for (client, node) in zip(1..., [others[0], leader, others[1]]) {
+            try stage.connect(client, to: node)
+            stage.send(client, ClientCommand("BLPOP", "k", "0"))
+            stage.pass(.milliseconds(50))
+        }
+        // The producer then waits itself, as the holder of a semaphore does.
+        try stage.connect(4, to: leader)
+        stage.send(
+            4, ClientCommand("RPUSH", "k", "1", "2", "3"), ClientCommand("BLPOP", "k", "0.2"))
+        for client in 1...3 {
+            let reply = try stage.awaitReplies(client, within: .seconds(1)).first
+            try stage.expect(
+                element(reply) == Int64(client), "client \(client) got \(reply?.summary ?? "-")")
+        }
+        _ = try stage.awaitReplies(4)
+        stage.met("waiters behind an offer")
     }
 
     private static func waitersLeaderDies(_ stage: Stage) throws(ScenarioError) {

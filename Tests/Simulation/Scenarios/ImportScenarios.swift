@@ -44,7 +44,9 @@ extension Scenario {
             try stage.connect(client, to: 3)
             stage.send(
                 client, ClientCommand("CLIENT", "IMPORT-SOURCE", old),
-                ClientCommand("PERSIST", keys[0]))
+                ClientCommand("PERSIST", keys[0]),
+                // Or the isolated node would close the connection.
+                ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
             let replies = try stage.awaitReplies(client)
             try stage.expect(
                 !replies.contains(where: \.isError), "the importer is refused: \(replies)")

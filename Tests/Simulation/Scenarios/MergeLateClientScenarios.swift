@@ -91,6 +91,7 @@ extension Scenario {
         try stage.call(1, to: 1, setAll(1))
         let (group, origin, leader) = try neighbors(stage)
         for client in 1...2 { try stage.connect(client, to: origin) }
+        try stage.call(1, ClientCommand("SKEIN.PIPELINE", "GROUP"))
         stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
         stage.send(1, ClientCommand("SWAPDB", "0", "1"))
         stage.send(2, ClientCommand("FUNCTION", "LOAD", smallLibrary))
@@ -165,7 +166,7 @@ extension Scenario {
                     ? reply?.errorText?.hasPrefix("UNCERTAIN") == true : reply?.isError == false,
                 "client \(client) got \(reply?.summary ?? "")")
         }
-        let count = try stage.call(1, ClientCommand("GET", keys[0]))
+        let count = try stage.call(1, to: origin, ClientCommand("GET", keys[0]))
         try stage.expect(count.number == 1, "one INCR has made \(count.summary)")
         stage.met("commands for a dropped group", times: 5)
     }
@@ -173,7 +174,7 @@ extension Scenario {
     private static func flushDuringMerge(_ stage: Stage) throws(ScenarioError) {
         try stage.call(1, to: 1, setAll(1))
         let (group, origin, leader) = try neighbors(stage)
-        try stage.connect(1, to: origin)
+        try stage.call(1, to: origin, ClientCommand("SKEIN.PIPELINE", "GROUP"))
         try stage.merge(group, group + 1, upTo: .lowerClosed)
         stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
         stage.send(1, ClientCommand("FLUSHALL"))

@@ -217,7 +217,7 @@ extension Scenario {
         try stage.fill((0..<8).map { key("k", in: $0) }, bytes: 1)
         guard let leader = stage.leader(of: 1) else { throw .precondition("no leader") }
         let origin = stage.others(than: leader)[0]
-        try stage.connect(1, to: origin)
+        try stage.call(1, to: origin, ClientCommand("SKEIN.PIPELINE", "GROUP"))
         stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
         stage.send(1, ClientCommand("SWAPDB", "0", "1"))
         try split(stage, 1, at: 2, through: leader)

@@ -34,6 +34,7 @@ extension Scenario {
     private static func withoutStalenessBound() -> SwarmOptions {
         var options = acrossFourGroups()
         options.trackingStaleness = .seconds(600)
+        options.directives["pipeline-order"] = "group"
         (options.segmentBytes, options.walMaxSize) = (32 << 10, 96 << 10)
         return options
     }

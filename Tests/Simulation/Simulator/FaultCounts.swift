@@ -16,6 +16,7 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case wallJumpEverywhere
     case diskStall, slowDisk, diskFull, reserveUsed, waitedForCapacity, syncFailed, readFailed
     case processKilled, powerCut, powerCutEverywhere, tornSectors, restart, wipe
+    case cloned, waiterFrozen
     case shutdown
     /// `unsyncedCut`: a machine lost power with unsynced writes. `majorityLoss`: so many did at
     /// once that acknowledged writes may be lost. `contradicted`: a node had applied entries that

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import PeerProtocol
 
 /// Handles the events that the network scheduled.
 extension Simulation {
@@ -27,6 +28,9 @@ extension Simulation {
         case .bytes(let bytes):
             switch side {
             case .node(let node):
+                if let waiter = frozenWaiter, connection.sides[1 - end] == .node(waiter.node) {
+                    frozenWaiter = nil
+                }
                 let inbound: Inbound =
                     connection.isPeerLink
                     ? .linkBytes(connection: number, bytes)
@@ -37,6 +41,28 @@ extension Simulation {
             }
         }
         if case .node(let sender) = connection.sides[1 - end] { reportQueued(number, at: sender) }
+    }
+
+    /// Checks what a node sends to a clone, or to a node with a frozen waiter.
+    func checkFrames(_ bytes: [UInt8], over connection: Int, from number: Int) {
+        guard frozenWaiter != nil || nodes[Self.cloneMachine].isUp,
+            case .node(let target)? = network.connection(connection)?.sides[
+                1 - end(of: connection, at: number)]
+        else { return }
+        if target == Self.cloneMachine { checkIsolation(ofCloneFrom: number, bytes) }
+        if let frozenWaiter, frozenWaiter.node == target { checkDelivery(to: frozenWaiter, bytes) }
+    }
+
+    /// Calls `body` with the kind and the body of each frame in a link's output.
+    func forEachFrame(in bytes: [UInt8], _ body: (PeerFrameKind, [UInt8]) -> Void) {
+        var offset = 0
+        let all = bytes.span
+        while offset < all.count {
+            let rest = all.extracting(droppingFirst: offset)
+            guard let frame = try? PeerFrame(in: rest) else { return }
+            offset += frame.length
+            body(frame.kind, frame.body.copied)
+        }
     }
 
     private func dialEnds(_ number: Int) {

@@ -156,7 +156,7 @@ extension Simulation {
         let hasNewGroup = outbound.lines.contains {
             $0.hasPrefix("group-created") || $0.hasPrefix("group-merged")
         }
-        inspect(process, on: node, hasNewGroup: hasNewGroup)
+        if number != Self.cloneMachine { inspect(process, on: node, hasNewGroup: hasNewGroup) }
         process.countFollowerReads(into: &counts)
         carryOut(outbound, of: process, on: node)
     }
@@ -164,7 +164,7 @@ extension Simulation {
     private func carryOut(
         _ outbound: Outbound, of process: SimulatedProcess, on node: SimulatedNode
     ) {
-        for line in outbound.lines {
+        for line in outbound.lines where node.number != Self.cloneMachine {
             if line.hasPrefix("clock-started") {
                 for workload in workloads { workload.clocksStarted(at: now) }
             }
@@ -237,6 +237,7 @@ extension Simulation {
 
     private func ended(_ node: SimulatedNode, _ exit: Outbound.Exit) {
         node.note("\(now) exit \(exit)")
+        if node.number == Self.cloneMachine { return stopClone() }
         if exit == .orderly {
             node.process?.log.stop(on: node.disk, hasCapacity: node.diskFullUntil <= now)
         }
@@ -265,6 +266,7 @@ extension Simulation {
         trace.record(
             .flush, at: now, who: number, UInt64(connection), UInt64(bytes.count),
             text: "\(bytes.count) bytes on \(connection)")
+        checkFrames(bytes, over: connection, from: number)
         network.send(bytes, over: connection, towards: towards, now: now)
         reportQueued(connection, at: number)
     }
@@ -319,7 +321,7 @@ extension Simulation {
         let (events, isReceived) = process.snapshots.finish()
         for event in events {
             switch event {
-            case .durable(let summary):
+            case .durable(let summary) where number != Self.cloneMachine:
                 trace.record(.wal, at: now, who: number, summary.id.index, text: "\(summary.id)")
                 if hasKeys(number, of: summary.id.group.raw) {
                     checker.snapshot(summary, node: number, at: now)

@@ -54,6 +54,8 @@ public final class Simulation {
     var workloads: [any Workload]
     var checker = ReplicaChecker()
     var evictionChecker = EvictionChecker()
+    /// From the push of its job until its node is heard from again.
+    var frozenWaiter: FrozenWaiter?
     var cutChecker = CutChecker()
     var phase = Phase.safety
     var events = 0

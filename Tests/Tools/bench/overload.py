@@ -239,7 +239,7 @@ def main():
     options = arguments()
     for_nodes, for_load = processors(options)
     os.sched_setaffinity(0, for_nodes)  # what is started here inherits it
-    skein = Skein(options.nodes, *as_arguments(options.directive), parent=options.dir)
+    skein = Skein(options.nodes, "--queue-wait-limit", "300", *as_arguments(options.directive), parent=options.dir)
     os.sched_setaffinity(0, for_load)
     try:
         measure(options, [port for _, port in skein.nodes()])

@@ -46,6 +46,7 @@ def from_tiering_to_eviction(site):
     same(dumps(client), expected, "after the restore")
     same({client("OBJECT", "ENCODING", key) for key in expected}, {b"raw"})
 
+    wait(lambda: "eviction-resumed" in str(client("SKEIN.EVENTS")), "the restored keys are known to fit")
     # Each value takes about 200 KB.
     for command, *words in ["JSON.SET", "$", json.dumps(["x" * 1000] * 200)], ["BF.RESERVE", 0.01, 140_000]:
         same({client(command, "%s:%d" % (command, number), *words) for number in range(30)}, {"OK"})

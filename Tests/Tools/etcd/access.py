@@ -176,3 +176,16 @@ def revocation(site):
         expect_end(keeper)
     assert slowest < site.size(10, 1.5), slowest
     return "the streams ended within %.2f s" % slowest
+
+
+@trial
+def callers_do_not_inherit_the_certificate_of_the_node(site):
+    authority = site.authority()
+    node = site.node("n1", *SECURED, *authority.directives(), "port 0", "tls-port {tls}", "tls-auth-clients yes", "tls-auth-clients-user cn")
+    path = next(line.split()[1] for line in node.lines if line.startswith("tls-cert-file"))
+    name = run("openssl", "x509", "-noout", "-subject", "-in", path).split("=")[-1].strip()
+    node.lines.append("user %s on ~* +@all" % name)
+    node.start()
+    wait(lambda: node.grpc().login("default", "secret").put("key", "secret"), "the front end serves")
+    for client in node.grpc(), node.json():
+        same(refusal(client.get, "key"), NO_LOGIN)

@@ -18,7 +18,6 @@ ACCOUNTS = ["account:%d" % number for number in range(40)]
 PAUSE_SECONDS = 0.04
 # A group is not split if that would part the keys of more than one command in 32. So plain writes accompany such commands.
 CACHE_WRITES = 64
-# A busy node may refuse parts of a deeper pipeline (queue-wait-limit).
 PIPELINE_MAX = 16
 
 

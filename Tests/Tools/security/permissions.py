@@ -12,7 +12,7 @@ from .support import NOAUTH, Client, fields, same, trial
 NO_KEY = b"-NOPERM No permissions to access a key"
 ABORTED = b"-EXECABORT Transaction discarded because of previous errors."
 # Redis's own, and what load balancers, Sentinel clients and connection pools need.
-WITHOUT_LOGIN = {b"auth", b"hello", b"quit", b"reset", b"sentinel", b"skein.ready", b"skein.health", b"skein.proxy", b"skein.strict", b"skein.tag"}
+WITHOUT_LOGIN = {b"auth", b"hello", b"quit", b"reset", b"sentinel", b"skein.ready", b"skein.health", b"skein.pipeline", b"skein.proxy", b"skein.strict", b"skein.tag"}
 # They reply with a fixed text, or with the caller's own permissions.
 NEVER_DENIED = {b"skein.session|help", b"skein.etcd|rights"}
 # They touch nothing by themselves; SKEIN.ONCE and SKEIN.ASK need the permission of the command that they carry.

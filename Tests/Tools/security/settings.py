@@ -140,6 +140,9 @@ def node_that_was_cut_off(site):
     members[0].client().ok("CONFIG", "SET", "acl-max-staleness", 3)
     members[0].client().ok("ACL", "SETUSER", "app", "on", ">x", "~*", "&*", "+@all")
     client, listener = members[2].client("app", "x"), members[2].client("app", "x")
+    # Other clients are closed earlier, for the lack of a quorum.
+    for each in client, listener:
+        each.ok("SKEIN.CONSISTENCY", "EVENTUAL")
     listener("SUBSCRIBE", "news")
     for node in members[:2]:
         node.process.send_signal(signal.SIGSTOP)

@@ -154,7 +154,7 @@ import Testing
     }
 
     @Test
-    func `a missing replica goes to a node with space, or else to the one that it fills least`()
+    func `a missing replica goes to a node with space, and never to one that it would overfill`()
         throws
     {
         var groups = groups(1, on: 3)
@@ -166,7 +166,8 @@ import Testing
         conditions.memoryLimits[4] = 1 << 29
         #expect(PlacementPlanner.next(map, conditions)?.target == [1, 2, 3])
         conditions.memoryLimits[3] = 1 << 28
-        #expect(PlacementPlanner.next(map, conditions)?.target == [1, 2, 4])
+        #expect(PlacementPlanner.next(map, conditions) == nil)
+        #expect(PlacementPlanner.groupShortOfMemory(map, conditions) == 1)
     }
 
     /// Regression test: while a cluster grew from one node to three, a replica was dropped and then copied back.

@@ -21,10 +21,9 @@ import Testing
         for client in clients { block("BLPOP k 0", client, cluster) }
         let pusher = try cluster.open(cluster.follower())
         for (number, client) in clients.enumerated() {
-            #expect(
-                cluster.expect(":1\r\n:0\r\n", to: "RPUSH k \(number)\r\nLLEN k\r\n", pusher) == nil
-            )
+            #expect(cluster.expect(":1\r\n", to: "RPUSH k \(number)\r\n", pusher) == nil)
             #expect(cluster.expect(Self.popped("k", "\(number)"), to: "", client) == nil)
+            #expect(cluster.expect(":0\r\n", to: "LLEN k\r\n", pusher) == nil)
         }
         #expect(cluster.run(until: cluster.isConverged))
     }
@@ -53,11 +52,11 @@ import Testing
         let clients = try (0..<3).map { try cluster.open($0) }
         for client in clients { block("BRPOP k 0", client, cluster) }
         let pusher = try cluster.open(0)
-        #expect(
-            cluster.expect(":5\r\n:2\r\n", to: "RPUSH k 1 2 3 4 5\r\nLLEN k\r\n", pusher) == nil)
+        #expect(cluster.expect(":5\r\n", to: "RPUSH k 1 2 3 4 5\r\n", pusher) == nil)
         for (client, element) in zip(clients, ["5", "4", "3"]) {
             #expect(cluster.expect(Self.popped("k", element), to: "", client) == nil)
         }
+        #expect(cluster.expect(":2\r\n", to: "LLEN k\r\n", pusher) == nil)
     }
 
     @Test(arguments: [1, 4]) func `a client waits for hundreds of keys`(groups: Int) throws {
@@ -202,8 +201,9 @@ import Testing
         block("BLMOVE b c LEFT LEFT 0", clients[1], cluster)
         block("BRPOPLPUSH a b 0", clients[2], cluster)
         let writer = try cluster.open(1)
-        #expect(cluster.expect(":1\r\n:0\r\n", to: "RPUSH a 1\r\nEXISTS a b c\r\n", writer) == nil)
+        #expect(cluster.expect(":1\r\n", to: "RPUSH a 1\r\n", writer) == nil)
         #expect(cluster.expect(Self.popped("c", "1"), to: "", clients[0]) == nil)
+        #expect(cluster.expect(":0\r\n", to: "EXISTS a b c\r\n", writer) == nil)
         for client in clients[1...] {
             #expect(cluster.expect("$1\r\n1\r\n", to: "", client) == nil)
         }
@@ -434,12 +434,13 @@ import Testing
     }
 
     @Test func `without a leader the end of a wait is uncertain`() throws {
-        let cluster = try EngineCluster.formed { $0.requestTimeout = .seconds(2) }
+        // The wait must end before the isolated node closes the connection.
+        let cluster = try EngineCluster.formed { $0.requestTimeout = .seconds(1) }
         let node = cluster.follower()
         let client = try cluster.open(node)
         for other in cluster.nodes.indices where other != node { cluster.stop(other) }
         cluster.send("BLPOP k 1\r\n", client)
-        cluster.run(milliseconds: 2800)
+        cluster.run(milliseconds: 1800)
         #expect(cluster.output(client) == "")
         cluster.run(milliseconds: 500)
         #expect(cluster.output(client).hasPrefix("-UNCERTAIN "))

@@ -1,5 +1,6 @@
 import Configuration
 import Engine
+import NodeCore
 import Testing
 
 /// Three real engines, seen through clients of each node.
@@ -21,7 +22,7 @@ import Testing
     }
 
     /// Regression test: the node admitted its peers at once, and sent them frames before its hello.
-    @Test func `a node whose start is slow to reach the disk keeps its first links`() throws {
+    @Test func `a node whose start is slow to reach the disk breaks no link`() throws {
         let cluster = try EngineCluster.formed()
         let slow = cluster.follower()
         cluster.stop(slow)
@@ -32,7 +33,9 @@ import Testing
         #expect(links.count == 3)
         cluster.nodes[slow].isDiskFast = true
         #expect(cluster.expect("+OK\r\n", to: "SET k v\r\n", try cluster.open(slow)) == nil)
-        #expect(cluster.wires.map(\.link) == links)
+        // Each of its two links may be replaced once, by the dial that verifies an address.
+        #expect(cluster.wires.count == 3)
+        #expect(cluster.wires.map(\.link.raw).max()! <= links.map(\.raw).max()! + 2)
         #expect(!cluster.lines.contains { $0.contains("peer-protocol-error") })
     }
 

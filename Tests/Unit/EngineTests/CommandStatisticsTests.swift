@@ -147,7 +147,7 @@ import Testing
         #expect(cluster.output(client).hasPrefix("-UNCERTAIN"))
         cluster.run(milliseconds: 1000)
         #expect(cluster.ask("GET a\r\n", client, milliseconds: 600).hasPrefix("-CLUSTERDOWN"))
-        let info = cluster.ask("INFO commandstats errorstats\r\n", client)
+        let info = cluster.ask("INFO commandstats errorstats\r\n", try cluster.open(leader))
         #expect(Self.counts(info) == ["set:1,0,1", "get:0,1,0"])
         #expect(
             Self.lines(info, "errorstat_") == ["CLUSTERDOWN:count=1", "UNCERTAIN:count=1"])

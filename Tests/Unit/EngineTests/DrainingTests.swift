@@ -76,9 +76,12 @@ import Testing
         let (worker, admin) = (try cluster.open(node), try cluster.open(node))
         #expect(cluster.ask("BLPOP a 0\r\n", worker) == "")
         cluster.hold(from: leader, to: node)
-        let pusher = try cluster.open(leader)
-        #expect(cluster.expect(":1\r\n:0\r\n", to: "RPUSH a job\r\nLLEN a\r\n", pusher) == nil)
-        #expect(cluster.ask(Self.kill, admin) == ":1\r\n")
+        // A push through the worker's own node needs no offer.
+        #expect(cluster.ask("RPUSH a job\r\nSET pushed 1\r\n", try cluster.open(node)) == "")
+        #expect(
+            cluster.expect(
+                ":1\r\n:0\r\n", to: "EXISTS pushed\r\nLLEN a\r\n", try cluster.open(leader)) == nil)
+        #expect(cluster.ask(Self.kill, admin) == ":2\r\n")
         cluster.stop(leader)
         #expect(cluster.run { cluster.isClosed(worker) })
         #expect(cluster.output(worker).hasSuffix("job\r\n"))

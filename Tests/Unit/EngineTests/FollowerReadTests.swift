@@ -36,6 +36,7 @@ import Testing
             (0..<3).first { node in (1...8).count { cluster.leader($0) != node } > 2 })
         let reader = try cluster.open(node)
         #expect(cluster.ask("READONLY\r\n", reader) == "+OK\r\n")
+        #expect(cluster.ask("SKEIN.PIPELINE GROUP\r\n", reader) == "+OK\r\n")
         var receivers: [Int] = []
         cluster.replace = { frame, _, to in
             if frame[8] == PeerFrameKind.readIndex.rawValue { receivers.append(to) }

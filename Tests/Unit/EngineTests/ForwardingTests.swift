@@ -216,7 +216,7 @@ import Testing
         #expect(reply == Self.down + Self.down + Self.down)
         for other in 0..<3 where other != node { try cluster.start(other) }
         #expect(cluster.run(until: { cluster.isServing() }))
-        #expect(cluster.ask("EXISTS a b\r\n", client) == ":0\r\n")
+        #expect(cluster.ask("EXISTS a b\r\n", try cluster.open(node)) == ":0\r\n")
     }
 
     @Test func `an unanswered write has an uncertain outcome, a read does not`() throws {
@@ -387,6 +387,7 @@ import Testing
         #expect(
             cluster.ask("SET a 1\r\nSET b 2\r\nSET c 3\r\nSET d 4\r\n", client)
                 == "+OK\r\n+OK\r\n+OK\r\n+OK\r\n")
+        #expect(cluster.ask("SKEIN.PIPELINE GROUP\r\n", client) == "+OK\r\n")
         // The leader of the second group no longer hears from the third node.
         cluster.nodes[second].isDiskFast = false
         cluster.nodes[third].isDiskFast = false

@@ -154,10 +154,12 @@ import Testing
         var reply = ""
         cluster.run {
             reply += cluster.output(client)
-            return reply.hasSuffix("$1\r\n2\r\n")
+            return reply.hasSuffix("+OK\r\n")
         }
         #expect(reply.hasPrefix("-TRYAGAIN The node's data was replaced meanwhile"))
-        #expect(reply.hasSuffix("\r\n+OK\r\n$1\r\n2\r\n"))
+        // The node was isolated, so it has drained the connection before the last command.
+        #expect(reply.hasSuffix("\r\n+OK\r\n"))
+        #expect(cluster.expect("$1\r\n2\r\n", to: "GET k\r\n", try cluster.open(node)) == nil)
     }
 
     @Test func `commands that time out are refused in order`() throws {

@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test(arguments: [PipelineOrder.group, .strict])
-    func `a pipeline over several groups takes as long as one command, unless it is strict`(
+    func `a pipeline over several groups takes as long as one command, or three if it is strict`(
         order: PipelineOrder
     ) throws {
         let cluster = try EngineCluster.formed(groups: 4) { $0.pipelineOrder = order }
@@ -49,13 +49,16 @@ import Testing
             }
             let one = (100..<110).map { steps($0..<$0 + 1) }.max()!
             let all = steps(200..<300)
-            #expect(order == .group ? all <= one + 1 : all > 20, "\(all) steps, one takes \(one)")
+            #expect(all <= (order == .group ? 1 : 3) * (one + 1), "\(all) steps, one takes \(one)")
         }
         #expect(cluster.run(until: cluster.isConverged))
     }
 
     @Test func `commands for a silent group hold back replies, but not what others do`() throws {
-        let cluster = try EngineCluster.formed(groups: 2) { $0.requestTimeout = .seconds(2) }
+        let cluster = try EngineCluster.formed(groups: 2) {
+            $0.requestTimeout = .seconds(2)
+            $0.pipelineOrder = .group
+        }
         let (a, b) = try keys(cluster)
         let node = cluster.follower(1)
         let (client, other) = (try cluster.open(node), try cluster.open(node))
@@ -93,7 +96,7 @@ import Testing
     }
 
     @Test func `replies that wait for a silent group take a limited amount of memory`() throws {
-        let cluster = try EngineCluster.formed(groups: 2)
+        let cluster = try EngineCluster.formed(groups: 2) { $0.pipelineOrder = .group }
         let (a, b) = try keys(cluster)
         let client = try cluster.open(cluster.follower(1))
         let value = String(repeating: "v", count: 500_000)
@@ -120,7 +123,7 @@ import Testing
     }
 
     @Test func `one silent group holds back only a few replies of others`() throws {
-        let cluster = try EngineCluster.formed(groups: 2)
+        let cluster = try EngineCluster.formed(groups: 2) { $0.pipelineOrder = .group }
         let (a, b) = try keys(cluster)
         let client = try cluster.open(cluster.follower(1))
         let value = String(repeating: "v", count: 10_000)
@@ -138,7 +141,7 @@ import Testing
     }
 
     @Test func `a client that leaves ends nothing that it has sent`() throws {
-        let cluster = try EngineCluster.formed(groups: 2)
+        let cluster = try EngineCluster.formed(groups: 2) { $0.pipelineOrder = .group }
         let (a, b) = try keys(cluster)
         let node = cluster.follower(1)
         let (hasty, polite) = (try cluster.open(node), try cluster.open(node))
@@ -162,7 +165,7 @@ import Testing
     @Test func `a transaction is counted by its own reply, although another is there first`()
         throws
     {
-        let cluster = try EngineCluster.formed(groups: 2)
+        let cluster = try EngineCluster.formed(groups: 2) { $0.pipelineOrder = .group }
         let (a, b) = try keys(cluster)
         let client = try cluster.open(cluster.follower(1))
         silenceFirstGroup(cluster)

@@ -24,6 +24,7 @@ struct Planner {
     /// With riders, the reply is an array with that of each job.
     func plan(_ job: Job) -> Plan {
         let commands = job.commands
+        if job.isPipeline, job.riders.isEmpty, let plan = plan(pipeline: commands) { return plan }
         if job.isTransaction || !job.riders.isEmpty {
             let jobs = [job] + job.riders
             let row = plan(row: jobs)
@@ -52,8 +53,9 @@ struct Planner {
             var rest = replies[...]
             let own = jobs.map { job in
                 defer { rest = rest.dropFirst(job.commands.count) }
-                return job.isTransaction
-                    ? Reply.array(Array(rest.prefix(job.commands.count))) : rest[rest.startIndex]
+                let own = rest.prefix(job.commands.count)
+                if job.isPipeline, let error = own.first(where: \.isError) { return error }
+                return job.isTransaction ? Reply.array(Array(own)) : rest[rest.startIndex]
             }
             return jobs.count == 1 ? own[0] : .array(own)
         }

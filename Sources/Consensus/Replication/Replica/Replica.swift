@@ -222,7 +222,7 @@ public struct Replica: ~Copyable {
     /// Clients that only wait for an element need nothing until an entry comes.
     private var hasBusyWaiters: Bool {
         waiters.hasDue || isLeader && waiters.hasWork(core, state) || !waiters.ending.isEmpty
-            || waiters.hasSilentClients
+            || waiters.awaitsNodes
     }
 
     /// Whether `takeEvents` has something to report.

@@ -209,9 +209,10 @@ extension ScriptBatch {
 extension Waiters {
     /// Takes note of the keys that scripts have written, for clients that wait for elements.
     mutating func noteFilling(
-        by effects: borrowing ScriptEffects, _ entry: NextEntry, _ state: borrowing ReplicatedState
+        by effects: borrowing ScriptEffects, from source: UInt16, _ entry: NextEntry,
+        _ state: borrowing ReplicatedState
     ) {
-        Self.forEach(of: effects) { noteFilling(by: $0, .command, $1, entry, state) }
+        Self.forEach(of: effects) { noteFilling(by: $0, .command, $1, from: source, entry, state) }
     }
 
     /// Whether a script may have taken elements that an earlier command of the batch has added for waiters.

@@ -195,7 +195,9 @@ public struct ScriptRunner: ~Copyable {
             if outcome == .returned {
                 batch.logReturn(of: command, number, header)
             } else {
-                if !waiters.isEmpty { waiters.noteFilling(by: task.effects, entry, state) }
+                if !waiters.isEmpty {
+                    waiters.noteFilling(by: task.effects, from: header.origin.node, entry, state)
+                }
                 batch.log(task, command, number, header, leader: entry.leader, &longRecords)
             }
             task.recycle(into: &batch.spareBuffers)

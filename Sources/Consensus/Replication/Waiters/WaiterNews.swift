@@ -19,6 +19,11 @@ public enum WaiterNews: UInt8 {
     case ends = 1
     /// The client is gone. There is no reply.
     case isGone = 2
+    /// The reply to an offer: the node is responsive, and the client still waits.
+    case accepts = 3
+
+    /// The first cluster version in which leaders make offers.
+    public static let offersSince: UInt32 = 7
 
     public static func encodeBeginning(
         of number: UInt64, waited: Interval, _ command: Span<UInt8>, into bytes: inout ByteBuffer

@@ -12,7 +12,7 @@ extension Waiters {
         news: Span<UInt8>, from origin: Origin, refusing refusal: GrowthRefusal?, now: Instant,
         _ core: borrowing RaftCore, _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) throws(DecodeError) {
-        if term != core.term { self = Waiters(term: core.term) }
+
         var reader = ByteReader(news)
         let epoch = try reader.readVarint()
         replied(try NumberSet(from: &reader), by: origin, epoch: epoch)
@@ -33,6 +33,7 @@ extension Waiters {
                 end(id)
                 if hasReply(id) { replyUnserved(id, &state, &delivery) }
             case .isGone: finish(id)
+            case .accepts: accept(id)
             }
         }
     }
@@ -69,7 +70,8 @@ extension Waiters {
                 argumentBytes: 1, into: &refused)
             refused.append(refusal.rawValue)
             add(
-                id, refused.copyBytes(), since: since, queues: [], target: 0,
+                id, refused.copyBytes(), since: since, queues: [], target: 0, takesElement: false,
+                isLocal: id.origin == delivery.here,
                 lastIndex: lastIndex)
             return
         }
@@ -84,9 +86,12 @@ extension Waiters {
             target = Self.queue(key.hash(request[position]), database: database, kind)
         }
         let group = spec.awaitedGroup(of: request).map { key.hash(request[$0]) }
+        let isShared = spec.awaits == .stream && group == nil
         add(
             id, bytes.copied, since: since, queues: queues, group: group,
-            isShared: spec.awaits == .stream && group == nil, target: target, lastIndex: lastIndex)
+            isShared: isShared, target: target,
+            takesElement: !isShared && !command.flags.contains(.peeks),
+            isLocal: id.origin == delivery.here, lastIndex: lastIndex)
     }
 
     /// The name of the queue for a key. Two keys with one name only cost wasted attempts.
@@ -100,7 +105,7 @@ extension Waiters {
     /// Whether `update` has work that needs no further event.
     func hasWork(_ core: borrowing RaftCore, _ state: borrowing ReplicatedState) -> Bool {
         guard !isEmpty else { return false }
-        return hasCheck(applied: state.applied)
+        return hasCheck(applied: state.applied) || offers.hasChanged
             || ending.contains { id in
                 guard let end = self[id]?.end else { return false }
                 return end.index <= state.applied && end.round ?? .max <= core.confirmedReadRound
@@ -137,20 +142,14 @@ extension Waiters {
         }
     }
 
-    /// A node is silent after an election timeout without a heartbeat. News count as a sign of life, too: a node
-    /// whose disk stalls sends no heartbeats, but its clients must still be able to time out.
-    private mutating func updateSilentNodes(here: Origin, lastIndex: LogIndex, _ moment: Moment) {
-        updateSilentNodes(lastIndex: lastIndex) { node, heardAt in
-            node == here.node || moment.now < heardAt + moment.liveness.timeout(for: NodeID(node))
-                || moment.liveness.isUp(NodeID(node), now: moment.now)
-        }
-    }
-
     private mutating func check(queue: UInt64, _ state: inout ReplicatedState) {
         if isShared(queue) {
             // Clients that wait for later entries must not take the space of the others.
             for id in all(in: queue) where wouldReply(id, &state) { serve(id) }
-        } else if let first = first(in: queue), wouldReply(first, &state) {
+        } else if let first = first(in: queue), self[first]?.reservation == nil,
+            wouldReply(first, &state)
+        {
+            // With a reservation, the queue is checked again when that ends.
             fill(queue, with: .max)
         }
     }
@@ -194,11 +193,15 @@ extension Waiters {
         _ id: WaiterID, _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) {
         guard let waiter = self[id] else { return }
+        if waiter.reservation?.phase == .named, waiter.named <= state.applied {
+            endReservation(of: id)
+        }
         if replyAgain(id, &state, &delivery) || meetsLock(id, &state) { return }
         var lastIDs: [StreamID] = []
         if wouldReply(id, &lastIDs, &state) { return serve(id) }
         if !lastIDs.isEmpty { fix(id, Self.fixed(waiter.command, lastIDs)) }
         if !waiter.hasWaited { hasWaited(id) }
+        if waiter.end == nil { waiters[id]?.hasResponded = false }
         replyWaiting(id, &state, &delivery)
     }
 
@@ -355,7 +358,11 @@ extension Waiters {
         guard hasDue else { return [] }
         let commands = runs.take()
         let capacity = ReplicationLimits.entryBytesMax - commands.count - RunHeader.encodedBytesMax
-        let named = choose(for: entry.index, applied: state.applied, limit: capacity, into: &runs)
+        let named = choose(
+            for: entry.index, applied: state.applied, limit: capacity, now: moment.now, into: &runs)
+        for id in exchange(&offers.unsent, with: []) {
+            deliver(.offered, to: id, from: state.context.reply.bytes.count, state, &delivery)
+        }
         runs.append(commands.readable)
         if runs.isEmpty { takeBack([], lastIndex: entry.index - 1) }
         return named
@@ -389,14 +396,15 @@ extension Waiters {
         let kind = command.kind
         let database = Int(command.database)
         let isKnown = try state.withRequest(of: command, from: origin) {
-            noteFilling(by: $0, kind, database, entry, state)
+            noteFilling(by: $0, kind, database, from: origin.node, entry, state)
         }
         // Its origin may have applied fragments that this leader has not applied yet.
         if !isKnown { checkAll(after: entry.index) }
     }
 
     mutating func noteFilling(
-        by request: Request, _ kind: CommandKind, _ database: Int, _ entry: NextEntry,
+        by request: Request, _ kind: CommandKind, _ database: Int, from source: UInt16?,
+        _ entry: NextEntry,
         _ state: borrowing ReplicatedState
     ) {
         if kind == .step {
@@ -405,7 +413,7 @@ extension Waiters {
                     committedBy: TransactionStep.decoding(request[0]).step, state)
             else { return checkAll(after: entry.index) }
             return Operation.forEach(in: writes.span) { operation, command, _, _ in
-                noteFilling(by: command, .command, operation.database, entry, state)
+                noteFilling(by: command, .command, operation.database, from: source, entry, state)
             }
         }
         let key = state.sessionKey
@@ -437,8 +445,8 @@ extension Waiters {
                 }
             }
         }
-        for (queue, count) in fillings { fill(queue, with: count) }
-        for queue in removals { fillGroups(of: queue, with: .max) }
+        for (queue, count) in fillings { fill(queue, with: count, from: source) }
+        for queue in removals { fillGroups(of: queue, with: .max, from: source) }
         if mayFillAll { checkAll(after: entry.index) }
     }
 }

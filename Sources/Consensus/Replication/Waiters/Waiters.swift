@@ -11,7 +11,7 @@ internal import Raft
 /// (`Check`), and makes an entry for those who would get something.
 ///
 /// Clients of a silent node keep their places but are skipped: an element given to them would be lost if the
-/// node never returns.
+/// node never returns. For the same reason, an element is first offered to the client's node (`Waiters+Offers.swift`).
 ///
 /// Nothing here iterates over a dictionary: the order would differ between runs.
 struct Waiters: ~Copyable {
@@ -35,12 +35,24 @@ struct Waiters: ~Copyable {
         let queues: [UInt64]
         /// The queue whose key BLMOVE fills; 0 for other commands.
         let target: UInt64
+        /// False for XREAD and for peeks, which leave the element where it is.
+        let takesElement: Bool
+        /// The client is connected to this node.
+        let isLocal: Bool
+        /// Its node has sent news of it, and the leader has not looked at its keys since.
+        var hasResponded = true
+        var reservation: Reservation?
         /// The last entry that names it, and the queue because of which.
         var named: LogIndex = 0
         var namedFor: UInt64 = 0
         var end: End?
         /// It was due while its node was silent, and is due again when the node returns.
         var isDeferred = false
+        /// Whether it has a reservation that is not released yet.
+        var isHeld: Bool {
+            reservation.map { $0.phase != .released && $0.phase != .named } ?? false
+        }
+
         var hasWaited: Bool {
             command[LoggedCommand.flagsOffset] & LoggedCommand.Flags.hasWaited.byte != 0
         }
@@ -80,7 +92,7 @@ struct Waiters: ~Copyable {
 
     /// The term in which the waiters came.
     private(set) var term: Term
-    private var waiters: [WaiterID: Waiter] = [:]
+    var waiters: [WaiterID: Waiter] = [:]
     private var queues: [UInt64: Queue] = [:]
     /// The queues of consumer groups, by the queue of their stream.
     private var groups: [UInt64: [UInt64]] = [:]
@@ -89,19 +101,23 @@ struct Waiters: ~Copyable {
     private var checks = Deque<Check>()
     /// Waiters that the next entry must name.
     private var due: [WaiterID] = []
-    /// Queues whose first waiters the next entry must name, and how many elements there may be.
-    private var wanted: [(queue: UInt64, count: Int)] = []
+    /// Queues whose first waiters the next entry must name, and how many elements there may be. `source` is the node through
+    /// which all of them were pushed, if there is one.
+    private var wanted: [(queue: UInt64, count: Int, source: UInt16?)] = []
     /// Waiters whose wait ends.
     private(set) var ending: [WaiterID] = []
     /// Waiters to look at again when their keys are no longer locked.
     private(set) var lockedOut: Set<WaiterID> = []
     /// The waiters of each node that need no reply, so that none of them comes back.
     private var replied: [(origin: Origin, epoch: UInt64, numbers: NumberSet, nextRange: Int)] = []
-    /// The nodes that have sent news, and when each last did.
-    private var lastNews: [(node: UInt16, at: Instant)] = []
+    /// The nodes that have sent news, when each last did, and when it has missed an offer since.
+    private var lastNews: [(node: UInt16, at: Instant, missedAt: Instant?)] = []
     /// The nodes whose clients are skipped.
     private var silent: [UInt16] = []
     var claims = ClaimSchedule()
+    var offers = Offers()
+    /// False while the cluster's version allows nodes that do not understand offers.
+    var makesOffers = false
 
     init(term: Term = 0) { self.term = term }
 
@@ -116,7 +132,8 @@ struct Waiters: ~Copyable {
     /// - Parameter group: a digest of the consumer group's name. Its clients have queues of their own.
     mutating func add(
         _ id: WaiterID, _ command: [UInt8], since: Instant, queues names: [UInt64],
-        group: UInt64? = nil, isShared: Bool = false, target: UInt64, lastIndex: LogIndex
+        group: UInt64? = nil, isShared: Bool = false, target: UInt64, takesElement: Bool,
+        isLocal: Bool, lastIndex: LogIndex
     ) {
         guard waiters[id] == nil, !hasReply(id) else { return }
         serial += 1
@@ -131,7 +148,9 @@ struct Waiters: ~Copyable {
             queues[name] = Queue(stream: stream)
             groups[stream, default: []].append(name)
         }
-        waiters[id] = Waiter(priority: priority, command: command, queues: own, target: target)
+        waiters[id] = Waiter(
+            priority: priority, command: command, queues: own, target: target,
+            takesElement: takesElement, isLocal: isLocal)
         for name in own {
             var queue = queues.removeValue(forKey: name) ?? Queue()
             // Usually at the end.
@@ -174,6 +193,7 @@ struct Waiters: ~Copyable {
     }
 
     mutating func remove(_ id: WaiterID) {
+        endReservation(of: id)
         guard let waiter = waiters.removeValue(forKey: id) else { return }
         if !lockedOut.isEmpty { lockedOut.remove(id) }
         claims.remove(id)
@@ -226,21 +246,39 @@ struct Waiters: ~Copyable {
 
     mutating func heard(from node: UInt16, now: Instant) {
         lastNews.removeAll { $0.node == node }
-        lastNews.append((node, now))
+        lastNews.append((node, now, nil))
     }
 
-    /// Whether some waiters are skipped, so that the leader must notice when their node returns.
-    var hasSilentClients: Bool {
-        !silent.isEmpty && waiters.keys.contains { silent.contains($0.origin.node) }
+    /// Whether the leader must notice when a node misses an offer, or when a node with skipped waiters returns.
+    var awaitsNodes: Bool {
+        !isEmpty && !offers.held.isEmpty
+            || !silent.isEmpty && waiters.keys.contains { silent.contains($0.origin.node) }
+    }
+
+    /// Whether the node at a position in `lastNews` is silent: it has missed an offer, or has sent no heartbeat for an election
+    /// timeout. News count as a heartbeat: a node whose disk stalls sends none, but its clients must still be able to time out.
+    private mutating func isSilent(_ at: Int, _ moment: Moment) -> Bool {
+        let node = NodeID(lastNews[at].node)
+        let timeout = moment.liveness.timeout(for: node)
+        if let offeredAt = oldestOffer(to: node.raw), offeredAt + timeout <= moment.now {
+            lastNews[at].missedAt = moment.now
+        }
+        if let missedAt = lastNews[at].missedAt,
+            moment.now < missedAt + ReplicationLimits.offerRetryInterval
+        {
+            return true
+        }
+        return moment.now >= lastNews[at].at + timeout
+            && !moment.liveness.isUp(node, now: moment.now)
     }
 
     /// Decides which nodes are silent, and looks again at the clients of those that have returned.
-    ///
-    /// - Parameter isAlive: gets a node, and when it last sent news.
-    mutating func updateSilentNodes(lastIndex: LogIndex, isAlive: (UInt16, Instant) -> Bool) {
-        for at in lastNews.indices {
-            let (node, heardAt) = lastNews[at]
-            if !isAlive(node, heardAt) {
+    mutating func updateSilentNodes(here: Origin, lastIndex: LogIndex, _ moment: Moment) {
+        defer { releaseAccepted() }
+        for at in lastNews.indices where lastNews[at].node != here.node {
+            let node = lastNews[at].node
+            if isSilent(at, moment) {
+                cancelOffers(to: node)
                 if !silent.contains(node) { silent.append(node) }
             } else if let position = silent.firstIndex(of: node) {
                 silent.remove(at: position)
@@ -255,6 +293,7 @@ struct Waiters: ~Copyable {
             guard let waiter = waiters[id] else { continue }
             if waiter.isDeferred { due.append(id) }
             waiters[id]?.isDeferred = false
+            waiters[id]?.hasResponded = false
             for queue in waiter.queues where checked.insert(queue).inserted {
                 checks.append(Check(index: index, subject: .queue(queue)))
             }
@@ -271,6 +310,7 @@ struct Waiters: ~Copyable {
     mutating func end(_ id: WaiterID) {
         guard waiters[id] != nil, waiters[id]?.end == nil else { return }
         waiters[id]?.end = End()
+        waiters[id]?.hasResponded = true
         ending.append(id)
     }
 
@@ -278,7 +318,17 @@ struct Waiters: ~Copyable {
 
     // MARK: Checks
 
-    mutating func lockOut(_ id: WaiterID) { if waiters[id] != nil { lockedOut.insert(id) } }
+    mutating func lockOut(_ id: WaiterID) {
+        guard waiters[id] != nil else { return }
+        lockedOut.insert(id)
+        waiters[id]?.hasResponded = false
+    }
+
+    /// Checks these queues after all other checks.
+    mutating func checkAgain(_ queues: [UInt64]) {
+        let index = checks.last?.index ?? 0
+        for queue in queues { checks.append(Check(index: index, subject: .queue(queue))) }
+    }
 
     /// Takes the waiters that have met locks, those who have waited longest first.
     mutating func takeLockedOut() -> [WaiterID] {
@@ -336,15 +386,18 @@ struct Waiters: ~Copyable {
     mutating func serve(_ id: WaiterID) { due.append(id) }
 
     /// The next entry may add so many elements to the key of a queue.
-    mutating func fill(_ queue: UInt64, with count: Int) {
-        if hasGroups { fillGroups(of: queue, with: count) }
+    ///
+    /// - Parameter source: the node through which they are pushed; nil if that is not known.
+    mutating func fill(_ queue: UInt64, with count: Int, from source: UInt16? = nil) {
+        if hasGroups { fillGroups(of: queue, with: count, from: source) }
         guard let known = queues[queue] else { return }
         let count = known.isShared ? .max : count
         guard let at = wanted.firstIndex(where: { $0.queue == queue }) else {
-            wanted.append((queue, count))
+            wanted.append((queue, count, source))
             return
         }
         wanted[at].count = Self.sum(wanted[at].count, count)
+        if wanted[at].source != source { wanted[at].source = nil }
     }
 
     /// Whether elements were added to keys whose waiters no entry names yet.
@@ -355,8 +408,8 @@ struct Waiters: ~Copyable {
     var hasGroups: Bool { !groups.isEmpty }
 
     /// The same for the groups that read a stream.
-    mutating func fillGroups(of stream: UInt64, with count: Int) {
-        for group in groups[stream] ?? [] { fill(group, with: count) }
+    mutating func fillGroups(of stream: UInt64, with count: Int, from source: UInt16?) {
+        for group in groups[stream] ?? [] { fill(group, with: count, from: source) }
     }
 
     private static func sum(_ one: Int, _ other: Int) -> Int {
@@ -368,18 +421,25 @@ struct Waiters: ~Copyable {
     ///
     /// - Parameter limit: of the runs, in bytes.
     mutating func choose(
-        for index: LogIndex, applied: LogIndex, limit: Int, into output: inout ByteBuffer
+        for index: LogIndex, applied: LogIndex, limit: Int, now: Instant,
+        into output: inout ByteBuffer
     ) -> [WaiterID] {
         var chosen: [(priority: Priority, id: WaiterID)] = []
         var bytes = 0
         var later: [WaiterID] = []
         for id in due {
+            guard let waiter = waiters[id], !waiter.isHeld else { continue }
             if silent.contains(id.origin.node) {
+                endReservation(of: id)
                 waiters[id]?.isDeferred = true
+            } else if waiter.reservation == nil,
+                reserve(id, from: 0, in: index, hasResponded: waiter.hasResponded, now: now)
+            {
+                continue
             } else if later.isEmpty, fits(id, behind: bytes, limit: limit) {
                 name(id, for: 0, in: index, &chosen, &bytes)
-                // It may get nothing, and must then hear that it waits.
-                if waiters[id]?.hasWaited == false {
+                // It may get nothing. It must then hear that it waits, and its reservation must end.
+                if !waiter.hasWaited || waiter.reservation != nil {
                     checks.append(Check(index: index, subject: .waiter(id)))
                 }
             } else {
@@ -389,9 +449,8 @@ struct Waiters: ~Copyable {
         due = later
         var at = 0
         while at < wanted.count {
-            let (name, count) = wanted[at]
+            choose(wanted: at, in: index, applied: applied, limit: limit, now: now, &chosen, &bytes)
             at += 1
-            choose(from: name, count, in: index, applied: applied, limit: limit, &chosen, &bytes)
         }
         wanted.removeAll()
         // These got their reply from an entry that this leader has not applied yet.
@@ -406,9 +465,10 @@ struct Waiters: ~Copyable {
     }
 
     private mutating func choose(
-        from name: UInt64, _ count: Int, in index: LogIndex, applied: LogIndex, limit: Int,
+        wanted position: Int, in index: LogIndex, applied: LogIndex, limit: Int, now: Instant,
         _ chosen: inout [(priority: Priority, id: WaiterID)], _ bytes: inout Int
     ) {
+        let (name, count, source) = wanted[position]
         guard var queue = queues[name] else { return }
         queue.added.removeAll { $0.index <= applied }
         var left = queue.added.reduce(count) { Self.sum($0, $1.count) }
@@ -419,6 +479,11 @@ struct Waiters: ~Copyable {
         for (_, id) in queue.waiters {
             guard left > 0 else { return }
             guard let waiter = waiters[id], isEligible(id) else { continue }
+            if let reservation = waiter.reservation {
+                // `left` includes its element only until the push is applied.
+                if reservation.queue == name, reservation.index > applied { left -= 1 }
+                continue
+            }
             guard waiter.named == index || fits(id, behind: bytes, limit: limit) else { return }
             // Another key may serve it first. Then the next one gets this key's element.
             var isElsewhere = waiter.named > applied && waiter.namedFor != name
@@ -429,7 +494,13 @@ struct Waiters: ~Copyable {
                 isElsewhere = true
                 addedElsewhere -= 1
             }
-            self.name(id, for: name, in: index, &chosen, &bytes)
+            if reserve(id, from: name, in: index, hasResponded: source == id.origin.node, now: now)
+            {
+                // An entry makes no more offers than it could name waiters.
+                bytes += waiter.command.count + ReplicationLimits.waiterRunBytes
+            } else {
+                self.name(id, for: name, in: index, &chosen, &bytes)
+            }
             if !isElsewhere { left -= 1 }
         }
     }
@@ -447,10 +518,14 @@ struct Waiters: ~Copyable {
         guard let waiter = waiters[id], waiter.named != index else { return }
         waiters[id]?.named = index
         waiters[id]?.namedFor = queue
+        waiters[id]?.reservation?.phase = .named
+        waiters[id]?.hasResponded = false
         if waiter.end != nil { waiters[id]?.end?.index = index }
         chosen.append((waiter.priority, id))
         bytes += waiter.command.count + ReplicationLimits.waiterRunBytes
-        if waiter.target != 0, queues[waiter.target] != nil { wanted.append((waiter.target, 1)) }
+        if waiter.target != 0, queues[waiter.target] != nil {
+            wanted.append((waiter.target, 1, id.origin.node))
+        }
     }
 
     /// Appends a run with one waiter.
@@ -494,6 +569,10 @@ struct Waiters: ~Copyable {
 
     func checkInvariants(isLeader: Bool) {
         invariant(isLeader || waiters.isEmpty, "a follower keeps waiters")
+        let held = Set(offers.held)
+        invariant(
+            waiters.allSatisfy { !$1.isHeld || held.contains($0) },
+            "a reservation is never released")
         var places = 0
         for (name, queue) in queues {
             invariant(!queue.waiters.isEmpty, "a queue without waiters")

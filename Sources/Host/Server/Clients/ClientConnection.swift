@@ -27,6 +27,30 @@ protocol ClientConnection: AnyObject {
     func end()
 }
 
+/// Stands in for a broken socket while its session finishes the commands that it has received.
+final class BrokenConnection: ClientConnection {
+    private unowned let host: NodeHost
+    let origin: ClientOrigin
+    var session: SessionID
+
+    init(_ host: NodeHost, _ origin: ClientOrigin, _ session: SessionID) {
+        self.host = host
+        self.origin = origin
+        self.session = session
+    }
+
+    func flush() -> Bool {
+        host.engine.writeOutput(of: session) { $0.count }
+        return true
+    }
+
+    func start(_: SocketSettings) {}
+    func setPaused(_: Bool) {}
+    func refuse(_: String) {}
+    func leave(_: LingeringSockets.Token) {}
+    func end() {}
+}
+
 /// A connection whose socket is on the loop thread.
 ///
 /// The engine owns the buffers: reads go directly into the session's input, and writes come

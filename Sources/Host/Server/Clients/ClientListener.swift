@@ -175,7 +175,11 @@ final class ClientListener {
     /// The connection broke or ended.
     func lost(_ session: SessionID) {
         guard let connection = connection(of: session) else { return }
-        forget(session)
+        if host.engine.outlivesSocket(session) {
+            connections[Int(session.index)] = BrokenConnection(host, connection.origin, session)
+        } else {
+            forget(session)
+        }
         connection.end()
     }
 

@@ -7,12 +7,20 @@ internal import UV
 ///
 /// Of two nodes the one with the lower id dials. Both ping over that one connection, which another member relays
 /// while there is no direct path.
+///
+/// An inbound connection is accepted only from the process that this node last found at the peer's address. For any other
+/// process this node dials that address, whatever its id. Otherwise a copy of the peer's data directory could end the promises
+/// made to the peer, and make promises in its name.
 final class LivenessExchange {
     private struct Peer {
         var settings: PeerEndpoint
         var connection: LivenessConnection?
         var dial: RelayedDial?
         var relayChoice = RelayChoice()
+        /// The process that replied when this node last dialed the peer.
+        var verifiedProcess: UInt32?
+        /// Another process has claimed to be the peer since the last dial.
+        var isClaimed = false
         var dialAt = Instant(nanoseconds: .min)
     }
 
@@ -122,11 +130,13 @@ final class LivenessExchange {
     private func dialIfNeeded(_ at: Int, now: Instant) {
         let peer = peers[at].settings
         let isRelayed = peers[at].connection?.isRelayed == true
-        guard settings.node < peer.node, peers[at].connection == nil || isRelayed,
+        let isMissing = settings.node < peer.node && peers[at].connection == nil
+        guard isMissing || isRelayed || peers[at].isClaimed,
             peers[at].dial == nil,
             now >= peers[at].dialAt,
             !pendingConnections.contains(where: { $0.dialed == peer.node })
         else { return }
+        peers[at].isClaimed = false
         // Retry at a constant rate, without backoff: a peer that is back must be noticed at once,
         // and an attempt every two heartbeats costs little.
         peers[at].dialAt =
@@ -168,12 +178,16 @@ final class LivenessExchange {
             lost(connection, reason: "refused")
             return false
         }
-        // A copy of a running member's directory was started elsewhere. A member that has restarted is silent on its old connection.
-        if let known = peers[at].connection, known.process != connection.process,
-            connection.dialed == nil,
-            liveness.isUp(node, now: bootInstant())
-        {
-            lost(connection, reason: "refused")
+        if connection.dialed != nil {
+            peers[at].verifiedProcess = connection.process
+            peers[at].isClaimed = false
+        } else if connection.process != peers[at].verifiedProcess {
+            lost(connection, reason: "unverified")
+            // A member that has restarted is silent on its old connection.
+            if peers[at].connection == nil || !liveness.isUp(node, now: bootInstant()) {
+                peers[at].isClaimed = true
+                dialIfNeeded(at, now: bootInstant())
+            }
             return false
         }
         pendingConnections.removeAll { $0 === connection }

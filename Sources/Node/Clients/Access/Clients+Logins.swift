@@ -93,8 +93,9 @@ extension Clients {
 
     /// Executes `SKEIN.PROXY secret ...`, with which the node's front ends act for their callers. Only they have the secret.
     ///
-    ///     CALLER address [method user]   From now on the connection counts as coming from this address, also after RESET. With
-    ///                                    a user, whose token or certificate the gateway has verified, it is logged in.
+    ///     CALLER address [method user]   From now on the connection counts as coming from this address, also after RESET. It
+    ///                                    loses its own user, and gets the one whose token or certificate the gateway has
+    ///                                    verified, if any.
     ///     GRANT password                 All nodes accept this password for the connection's user, for a minute.
     ///     USERS                          A value that changes whenever a permission may have been revoked; -1 beyond
     ///                                    `acl-max-staleness`.
@@ -172,6 +173,8 @@ extension Clients {
             return "ERR syntax error"
         }
         sessions[index].info.address = request.text(3)
+        // The front end's own certificate may name a user, whom the caller must not inherit.
+        dispatcher.gate.reset(&sessions[index].login, context)
         guard request.count == 6 else { return nil }
         return logIn(index, asVerified: request.arguments[5], method: request.word(4), context)
             ? nil : Login.refused

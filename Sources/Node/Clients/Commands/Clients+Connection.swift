@@ -2,6 +2,7 @@ internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers
 internal import ClusterMode
+internal import Configuration
 public import NodeCore
 internal import PubSub
 internal import RESP
@@ -18,6 +19,21 @@ extension Clients {
         _ index: Int, _ isWanted: Bool, _ context: inout NodeContext
     ) -> NodeCommandStep? {
         sessions[index].wantsFollowerReads = isWanted
+        return reply(index, nil, &context)
+    }
+
+    /// `SKEIN.PIPELINE [STRICT | GROUP]`
+    public mutating func setPipelineOrder(
+        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        guard request.count > 1 else {
+            let order = sessions[index].pipelineOrder(context)
+            return reply(index, &context) { $0.bulk(order.rawValue) }
+        }
+        guard request.count == 2, let order = PipelineOrder(rawValue: request.word(1)) else {
+            return reply(index, "ERR syntax error", &context)
+        }
+        sessions[index].chosenOrder = order
         return reply(index, nil, &context)
     }
 
@@ -85,6 +101,7 @@ extension Clients {
         sessions[index].noTouch = false
         sessions[index].wantsFollowerReads = false
         sessions[index].consistency.level = .linearizable
+        sessions[index].chosenOrder = nil
         sessions[index].migration.importID = nil
         dispatcher.consumers.tracker.end(&sessions[index].tracking)
         dispatcher.gate.reset(&sessions[index].login, context)

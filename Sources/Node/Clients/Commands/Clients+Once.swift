@@ -29,8 +29,10 @@ extension Clients {
         if let refusal = context.diskRefusal(adds: false, in: group) {
             return reply(index, refusal.error, &context)
         }
-        guard router.routes[group].byteCount < context.limits.queueBytes else {
-            return retryLater(index, context)
+        guard router.routes[group].hasCapacity(isPipelined: false, context) else {
+            _ = dispatcher.blocked(
+                &sessions[index], progressAt: router.routes[group].progressAt, context)
+            return nil
         }
         sessions[index].pipeline.blockedSince = nil
         sessions[index].pipeline.begin(.writes, group)

@@ -68,7 +68,9 @@ extension Clients {
             && sessions.openIndices.contains {
                 sessions[$0].subscriptions != nil && sessions[$0].info.isSecure
             }
-        guard let view = SentinelView(secure: secure, replicas, context) else { return }
+        guard let view = SentinelView(secure: secure, replicas, context), view.hasMaster else {
+            return
+        }
         guard let text = exchange(&announcedView, with: view).flatMap(view.switchOfMaster) else {
             return
         }

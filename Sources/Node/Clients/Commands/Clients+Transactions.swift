@@ -1,3 +1,4 @@
+internal import AccessControl
 internal import Bytes
 internal import Cluster
 internal import ClusterMode
@@ -75,6 +76,8 @@ extension Clients {
         case conflict
         case empty
         case backpressure
+        /// It waits behind other commands, which last got a reply at this time.
+        case queueFull(progressAt: Instant)
 
         static func abort(_ reason: String) -> Obstacle {
             .error("EXECABORT Transaction discarded because of: \(reason)")
@@ -88,6 +91,9 @@ extension Clients {
         let step: NodeCommandStep?
         switch obstacle {
         case .backpressure: return retryLater(index, context)
+        case .queueFull(let time):
+            _ = dispatcher.blocked(&sessions[index], progressAt: time, context)
+            return nil
         case .error(let text): step = reply(index, text, &context)
         case .conflict: step = reply(index, &context) { $0.nullArray() }
         case .empty: step = reply(index, &context) { $0.emptyArray() }
@@ -164,11 +170,12 @@ extension Clients {
             bytes > context.limits.inlineCommandBytes
             ? router.admission(ofLargeCommand: bytes, context) : .admitted
         if admission == .refused { return .error(GrowthRefusal.transactionMemory.error) }
-        let mustWait =
-            if let group { router.routes[group].byteCount >= context.limits.queueBytes } else {
-                router.hasUncertainWrites(sessions[index].id)
-            }
-        return mustWait || admission == .mustWait ? .backpressure : nil
+        if admission == .mustWait { return .queueFull(progressAt: router.progressAt) }
+        guard let group else {
+            return router.hasUncertainWrites(sessions[index].id) ? .backpressure : nil
+        }
+        return router.routes[group].hasCapacity(isPipelined: false, context)
+            ? nil : .queueFull(progressAt: router.routes[group].progressAt)
     }
 
     private mutating func send(
@@ -179,6 +186,9 @@ extension Clients {
         sessions[index].pipeline.blockedSince = nil
         sessions[index].endTransaction()
         sessions[index].pipeline.executing = transaction.countedIDs
+        sessions[index].pipeline.listingFilter = ListingFilter(
+            for: sessions[index].login.scriptUser, commands: transaction.tableIDs,
+            isTransaction: true)
         // Later commands must wait until this transaction's node-local commands have run.
         sessions[index].pipeline.completing = transaction.ownCommands.isEmpty ? nil : transaction
         guard let group else {

@@ -100,17 +100,12 @@ extension Dispatcher {
     }
 
     /// Why clients should use another node; nil if this one is ready.
-    ///
-    /// Unavailable groups do not count: they are unavailable on every node, so a load balancer would drop all nodes. A
-    /// node can route unless it is cut off both from a majority of the nodes and from every data group's leader.
     func whyNotReady(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext)
         -> String?
     {
         if let reason = context.whyNoMember { return reason }
         if context.isShuttingDown { return "this node is shutting down" }
-        if context.reachesMajority { return nil }
-        let health = ClusterHealth(replicas, context)
-        let servesKeys = health.groups.contains { $0.key != .system && $0.value.state.isAvailable }
-        return servesKeys ? nil : "this node reaches neither a majority of the nodes nor a leader"
+        return context.reachesQuorum(replicas)
+            ? nil : "this node reaches neither a majority of the nodes nor a leader"
     }
 }

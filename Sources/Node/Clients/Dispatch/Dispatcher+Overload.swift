@@ -6,7 +6,7 @@ internal import Raft
 internal import Replication
 internal import Routing
 
-/// Load shedding: a command that cannot be served in time is refused on arrival, before it is queued, so it is
+/// Load shedding, which is off by default: a command that cannot be served in time is refused on arrival, before it is queued, so it is
 /// certainly not executed. Serving it late would delay commands that can still be served in time, until none can.
 ///
 /// A command's expected wait, estimated from its queue's reply rate (`ReplyRate`), is compared with `queue-wait-limit`.
@@ -14,8 +14,8 @@ internal import Routing
 /// connection, and none of it is refused.
 ///
 /// Only pipelines deeper than `EngineLimits.shallowPipeline` are refused. A client that waits for each reply throttles
-/// itself, and an application that has never seen this error treats it as a crash. So such clients wait, up to
-/// `request-timeout`, whatever the load.
+/// itself, and an application that has never seen this error treats it as a crash. So such clients wait, whatever
+/// the load.
 ///
 /// Replies are ordered, so the error for a refused command is sent only after the replies to the connection's earlier
 /// commands. Until then, later commands are refused too, because they must not be queued ahead of the error.

@@ -96,7 +96,7 @@ extension Dispatcher {
             router.routes[group].byteCount + reads.replicas[group].placedReadBytes
                 < context.limits.queueBytes
         else {
-            return blocked(&session, context)
+            return blocked(&session, progressAt: router.routes[group].progressAt, context)
         }
         let number = reads.place(
             in: group, request,

@@ -30,9 +30,13 @@ extension Dispatcher {
                 return false
             }
             if session.pipeline.inProgress.areAll(in: queue, of: group) { return true }
+            // Stale reads of different groups have no order that could be kept.
+            let isStaleRead =
+                queue != .writes && session.consistency.level != .linearizable
+                && session.hasOnlyReadsInFlight
             // An overloaded group must not cause commands for other groups to be refused, and a stalled group must not
             // cause their replies to pile up in memory.
-            return context.configuration.pipelineOrder == .group
+            return (isStaleRead || session.pipelineOrder(context) == .group)
                 && session.pipeline.refusedBehind == 0
                 && session.pipeline.inFlight < session.pipeline.order.window
                 && session.pipeline.inProgress.accepts(queue, group)
@@ -211,8 +215,9 @@ extension Dispatcher {
         {
             return refuseOverload(&session, spec, &context)
         }
-        guard router.routes[group].byteCount < context.limits.queueBytes else {
-            return blocked(&session, context)
+        guard router.routes[group].hasCapacity(isPipelined: session.pipeline.inFlight > 0, context)
+        else {
+            return blocked(&session, progressAt: router.routes[group].progressAt, context)
         }
         let read = router.routes[group].append(
             request, to: queue, flags: flags(of: session, for: spec), database: session.database,
@@ -276,8 +281,9 @@ extension Dispatcher {
         {
             return refuseOverload(&session, spec, &context)
         }
-        guard router.routes[group].byteCount < context.limits.queueBytes else {
-            return blocked(&session, context)
+        guard router.routes[group].hasCapacity(isPipelined: session.pipeline.inFlight > 0, context)
+        else {
+            return blocked(&session, progressAt: router.routes[group].progressAt, context)
         }
         if encodedArgumentsCount(of: request) > context.limits.inlineCommandBytes {
             guard session.pipeline.wait == .nothing else { return .wait }
@@ -289,7 +295,7 @@ extension Dispatcher {
             }
             switch router.admission(ofLargeCommand: bytes, context) {
             case .admitted: break
-            case .mustWait: return blocked(&session, context)
+            case .mustWait: return blocked(&session, progressAt: router.progressAt, context)
             case .refused:
                 return reject(&session, spec, AllocationBudget.error, &context)
             }
@@ -356,6 +362,16 @@ extension Dispatcher {
     mutating func blocked(_ session: inout Session, _ context: borrowing NodeContext) -> Step {
         waiting.block(&session, now: context.now.boot)
         return .wait
+    }
+
+    /// Backpressure behind other commands. The timeout counts from their last reply, so load alone fails no command.
+    mutating func blocked(
+        _ session: inout Session, progressAt: Instant, _ context: borrowing NodeContext
+    ) -> Step {
+        if let since = session.pipeline.blockedSince {
+            session.pipeline.blockedSince = max(since, progressAt)
+        }
+        return blocked(&session, context)
     }
 
     /// Whether the session has asked for this node's own replica, and that can serve it.

@@ -150,6 +150,9 @@ extension Dispatcher {
         if let script = router.busyScript(in: group, reads.replicas, context) {
             return reject(&session, spec, script.busyError, &context)
         }
+        if let batch = session.pipeline.batch {
+            return add(to: batch, &session, request, spec, &context)
+        }
         if spec.mayWait(request) {
             return waitForElements(&session, request, spec, group: group, &router, &context)
         }

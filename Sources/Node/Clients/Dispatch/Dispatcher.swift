@@ -69,6 +69,7 @@ struct Dispatcher: ~Copyable {
         defer {
             swap(&session.input.bytes, &input)
             swap(&session.input.parser, &parser)
+            if session.pipeline.batch != nil { submitBatch(of: &session, &router, &context) }
         }
         var shared = 0
         parser.limits.isUnauthenticated = session.isUnauthenticated
@@ -107,8 +108,13 @@ struct Dispatcher: ~Copyable {
         _ context: inout NodeContext
     ) -> Step {
         let outputBefore = session.output.count
+        let mayOpenBatch =
+            input.count > parser.consumed && session.isSettled && router.onlyDataGroup == nil
+        if mayOpenBatch { considerBatch(&session, input, router, reads.replicas, context) }
         var step = executeOne(
             &session, parser, input, mayRead: mayRead, &router, &reads, &context)
+        // The batch's first command was refused or held.
+        if mayOpenBatch, session.pipeline.inFlight == 0 { session.pipeline.batch = nil }
         if case .placeable(let group) = step {
             step = placeRead(&session, parser, input, group: group, &router, &reads, &context)
         }

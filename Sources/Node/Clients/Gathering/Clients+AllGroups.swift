@@ -1,7 +1,10 @@
+internal import Access
+internal import AccessControl
 internal import Bytes
 public import Cluster
 internal import ClusterMode
 public import Commands
+internal import Configuration
 public import NodeCore
 internal import RESP
 internal import Raft
@@ -71,7 +74,11 @@ extension Clients {
         case .keys: gather(.concatenate)
         case .flush, .swapDatabases:
             // If only one parent of a merge executed it, the child could not make up for the other.
-            if context.map?.groups.contains(where: { $0.partner != nil }) == true {
+            let isMerging = context.map?.groups.contains { $0.partner != nil } == true
+            // Group by group, a key that is being renamed could survive, and readers would see half of the change.
+            let isAtomic =
+                router.onlyDataGroup == nil && sessions[index].pipelineOrder(context) == .strict
+            if isMerging || isAtomic {
                 return coordinateOnAllGroups(index, request, spec, &router, &context)
             }
             gather(.first, isWrite: true)
@@ -282,6 +289,8 @@ extension Clients {
         _ context: borrowing NodeContext
     ) {
         sessions[index].pipeline.begin(.reads, group)
+        sessions[index].pipeline.listingFilter = ListingFilter(
+            for: sessions[index].login.scriptUser, commands: [command], isTransaction: false)
         enqueue(index, group, request, command: command, isWrite: false, &router, context)
     }
 
@@ -324,8 +333,19 @@ extension Clients {
         }
         let isWatched = gather.merge == .watch && keepWatched(index, gather)
         if isWatched, continueWatch(index, tableID: gather.tableID, &router, context) { return }
+        let filter =
+            gather.merge == .concatenate
+            ? ListingFilter(
+                for: sessions[index].login.scriptUser, commands: [gather.tableID],
+                isTransaction: false) : nil
         let kind = dispatcher.writeReply(to: &sessions[index], &context) { reply in
-            if isWatched { reply.ok() } else { reply.raw(merged.span) }
+            if isWatched {
+                reply.ok()
+            } else if let filtered = filter?.apply(to: merged.span) {
+                reply.raw(filtered.readable)
+            } else {
+                reply.raw(merged.span)
+            }
         }
         countGathered(index, gather, kind, &context)
         sessions.markFlushing(index)
@@ -382,7 +402,7 @@ extension Clients {
         _ index: Int, in place: HashSlot, atMost most: Int?, _ router: inout Router,
         _ context: inout NodeContext
     ) -> NodeCommandStep? {
-        let listing = SlotListing(place, most: most)
+        let listing = SlotListing(place, most: most, for: sessions[index].login.scriptUser)
         sessions[index].pipeline.startedAt = context.now.boot
         let isAsked = askForKeys(
             index, listing, of: context.cluster.group(of: place),

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Cluster
 internal import RESP
@@ -9,6 +10,8 @@ struct SlotListing {
     let slot: HashSlot
     /// How many names are wanted; nil if only the number of keys is.
     private let most: Int?
+    /// Only the keys that it may read are listed; nil if it may do everything.
+    private let user: User?
     private var cursor: UInt64
     private var piece = 100
     private var count = 0
@@ -18,7 +21,8 @@ struct SlotListing {
     private static let pieceMax = 2000
     private static let replyBytesMax = 16 << 20
 
-    init(_ slot: HashSlot, most: Int?) {
+    init(_ slot: HashSlot, most: Int?, for user: User? = nil) {
+        self.user = user
         self.slot = slot
         self.most = most
         cursor = ScanCursor(slot: Int(slot.raw)).raw
@@ -48,7 +52,9 @@ struct SlotListing {
         else { invariantFailed("a reply that is not SCAN's") }
         var found = ReplyElements(of: list)
         while let name = found.nextText() {
-            guard HashSlot.of(key: name.span) == slot, count < most ?? .max else { continue }
+            guard HashSlot.of(key: name.span) == slot, count < most ?? .max,
+                user?.mayRead(name.span) ?? true
+            else { continue }
             count += 1
             guard most != nil else { continue }
             names += "$\(name.count)\r\n".utf8

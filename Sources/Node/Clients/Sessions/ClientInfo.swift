@@ -20,6 +20,8 @@ public struct ClientInfo {
     var acceptsRedirects = false
     /// The id in the command table; nil before the first command.
     var lastCommand: Int?
+    /// When one of its commands last timed out.
+    var timedOutAt = Instant(nanoseconds: .min)
     var lastActive: Instant
     var commands: Int64 = 0
     var tags = RequestTags()

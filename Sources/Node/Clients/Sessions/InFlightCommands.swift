@@ -5,8 +5,8 @@ internal import Replication
 /// The commands of a session that wait for replies from groups.
 ///
 /// In each group they are either reads, or writes with reads between them (`PlacedReads`), and take
-/// effect in the order in which the client sent them. Across groups they take effect in any order,
-/// unless `pipeline-order` is `strict`: then they all go to one group.
+/// effect in the order in which the client sent them. In strict order they all go to one group, or form
+/// one `PipelineBatch`. Otherwise, commands for different groups take effect in any order.
 struct InFlightCommands {
     private struct Part {
         let group: GroupID

@@ -1,5 +1,6 @@
 public import Bytes
 internal import ClientTasks
+internal import Coordination
 internal import NodeCore
 internal import Raft
 internal import Replication
@@ -41,12 +42,16 @@ public struct Pipeline: ~Copyable {
     var moved = 0
     /// The coordinator's job for the session's cross-group command. No later command may overtake it.
     var job: UInt64?
+    /// The commands that share that job. Without a job, the dispatcher is still collecting them.
+    var batch: PipelineBatch?
     /// The state of WAIT between two polls.
     var replicaWait: ReplicaWait?
     /// When the command in flight began, if no queue entry records that.
     var startedAt: Instant?
     /// The commands of the transaction in flight, as ids in the command table.
     var executing: [UInt16] = []
+    /// For the reply to the oldest command in flight.
+    var listingFilter: ListingFilter?
     /// The transaction in flight, if the node must add replies of its own commands.
     var completing: TransactionQueue?
     /// When the session began to wait for space in a queue.

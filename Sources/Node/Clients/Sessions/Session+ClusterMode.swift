@@ -29,7 +29,8 @@ extension Session {
         _ context: borrowing NodeContext
     ) -> Redirects.Direction {
         Redirects.direct(
-            request, spec, secure: info.isSecure, followerReads: wantsFollowerReads, router,
+            request, spec, secure: info.isSecure, followerReads: wantsFollowerReads,
+            staleReads: consistency.level != .linearizable, router,
             replicas, context)
     }
 

@@ -33,6 +33,7 @@ extension Session {
             "refused commands behind one that goes alone")
         pipeline.order.checkInvariants(inFlight: pipeline.inFlight)
         pipeline.inProgress.checkInvariants()
+        invariant(pipeline.batch == nil || pipeline.job != nil, "a batch was not submitted")
         pipeline.gather?.checkInvariants()
         let isCompleted = pipeline.completing.map { $0.groupReply != nil } ?? false
         invariant(

@@ -2,6 +2,7 @@ internal import Access
 internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers
+internal import Configuration
 public import NodeCore
 internal import PubSub
 public import RESP
@@ -9,7 +10,7 @@ internal import Replication
 
 /// One client connection.
 ///
-/// Program order: a session's commands for one group take effect in the order in which the client sent them (see
+/// Program order: a session's commands take effect in the order in which the client sent them (see
 /// `InFlightCommands`). A command that may not be pipelined behind the in-flight commands stays in `input` until their
 /// replies arrive.
 ///
@@ -45,6 +46,8 @@ public struct Session: ~Copyable {
     /// It has sent a script as a read, which only a leader executes.
     var readsByScripts = false
     var consistency = ReadConsistency()
+    /// Set by SKEIN.PIPELINE.
+    var chosenOrder: PipelineOrder?
     /// Nil unless CLIENT TRACKING is on.
     var tracking: TrackingClient?
     var migration = MigrationRole()
@@ -112,6 +115,14 @@ public struct Session: ~Copyable {
     /// Whether all earlier commands have their final replies, so that the next one may be replied to at once.
     var isSettled: Bool { pipeline.wait == .nothing && leaseMark == nil }
 
+    /// The order of pipelined commands for different groups. Redis Cluster promises none, and nobody else writes the keys
+    /// that an importer is loading.
+    func pipelineOrder(_ context: borrowing NodeContext) -> PipelineOrder {
+        chosenOrder
+            ?? (isInClusterMode || migration.importID != nil
+                ? .group : context.configuration.pipelineOrder)
+    }
+
     /// Whether it is settled, or waits only for reads.
     var hasOnlyReadsInFlight: Bool {
         isSettled
@@ -157,6 +168,7 @@ public struct Session: ~Copyable {
         pipeline.gather = nil
         pipeline.replicaWait = nil
         pipeline.task = nil
+        pipeline.batch = nil
         (info.name, info.libraryName, info.libraryVersion) = ("", "", "")
         pipeline.blockedIn = []
         endTransaction()
@@ -192,6 +204,11 @@ public struct Session: ~Copyable {
             pipeline.order.keep(reply, for: ticket)
             return
         }
+        if pipeline.listingFilter != nil,
+            let filtered = pipeline.listingFilter.take()?.apply(to: reply)
+        {
+            return respond(filtered.readable, to: ticket)
+        }
         // `*-1` is the reply if watched keys have changed.
         if let completing = pipeline.completing, reply.count > 1, reply[0] == UInt8(ascii: "*"),
             reply[1] != UInt8(ascii: "-")
@@ -211,7 +228,9 @@ public struct Session: ~Copyable {
             pipeline.order.keep(reply.take(), for: ticket)
             return
         }
-        guard output.isEmpty, repliesAreVisible, pipeline.completing == nil else {
+        guard output.isEmpty, repliesAreVisible, pipeline.completing == nil,
+            pipeline.listingFilter == nil
+        else {
             return respond(reply.readable, to: ticket)
         }
         swap(&output, &reply)

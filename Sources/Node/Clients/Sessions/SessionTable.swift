@@ -15,7 +15,7 @@ public struct SessionTable: ~Copyable {
     /// Sessions with new output.
     var flushing: [SessionID] = []
     /// Sessions that close when their writes in flight have their replies, or at a deadline: see `Clients.drain`.
-    private(set) var draining: [(id: SessionID, deadline: Instant)] = []
+    private(set) var draining: [(id: SessionID, deadline: Instant, awaitsReads: Bool)] = []
 
     /// Puts the node into the ids of new clients. Behind a load balancer, CLIENT TRACKING REDIRECT or CLIENT KILL may name a
     /// connection of another node, and must not hit one of this node then.
@@ -94,10 +94,10 @@ public struct SessionTable: ~Copyable {
         markFlushing(index)
     }
 
-    mutating func beginDraining(_ index: Int, until deadline: Instant) {
+    mutating func beginDraining(_ index: Int, until deadline: Instant, awaitsReads: Bool = false) {
         guard !slots[index].lists.isDraining else { return }
         slots[index].lists.isDraining = true
-        draining.append((slots[index].id, deadline))
+        draining.append((slots[index].id, deadline, awaitsReads))
     }
 
     /// Closes the draining sessions that have their replies, or have reached their deadlines.
@@ -105,7 +105,9 @@ public struct SessionTable: ~Copyable {
         guard !draining.isEmpty else { return }
         for entry in exchange(&draining, with: []) {
             guard let index = index(of: entry.id) else { continue }
-            if slots[index].awaitsWrites, now < entry.deadline {
+            if slots[index].awaitsWrites || entry.awaitsReads && !slots[index].isSettled,
+                now < entry.deadline
+            {
                 draining.append(entry)
             } else {
                 closeAfterFlush(index)

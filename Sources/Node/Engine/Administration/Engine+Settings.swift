@@ -122,7 +122,12 @@ extension Engine {
         if !shared.isEmpty {
             let importer = clients.importID(of: index)
             let current = context.access.importID
-            let implied = settings(forStandbyOf: changed.archive.standbyOf)
+            var implied = settings(forStandbyOf: changed.archive.standbyOf)
+            if context.access.holdsEviction,
+                shared.contains(where: { $0.name == "maxmemory-policy" })
+            {
+                implied[ClusterSettings.evictionHoldKey] = []
+            }
             let outcome = changeSettings(index, request) { users in
                 if let error = importer.flatMap({ ImportFence.refusal(of: $0, current: current) }) {
                     return .failure(SettingsRefusal(error: error))
@@ -144,6 +149,11 @@ extension Engine {
             }
             guard let outcome else { return nil }
             if case .failure(let refusal) = outcome { return reply(index, refusal.error) }
+            // The cluster has only the password's digest.
+            if UserTable.hashed(password: changed.requirepass) == context.configuration.requirepass
+            {
+                context.configuration.requirepass = changed.requirepass
+            }
         }
         // The cluster's values are in force already, and another change may have replaced them since.
         let local = directives.filter { !$0.isOfCluster }.flatMap {

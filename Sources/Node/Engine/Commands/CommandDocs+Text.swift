@@ -349,6 +349,7 @@ extension CommandDocs {
         reset: Returns the connection to its initial state.
         select database: Chooses the database.
         skein.consistency [LINEARIZABLE | BOUNDED milliseconds | EVENTUAL] [CATCHUP]: Chooses how stale the connection's reads may be.
+        skein.pipeline [STRICT | GROUP]: Chooses whether the connection's pipelined commands keep their order across groups.
         skein.once session sequence command [argument]...: Executes a command exactly once, however often it is sent.
         skein.proxy secret subcommand [argument]...: Lets the node's HTTP gateway and etcd front end act for their callers.
         skein.etcd: Serves the etcd front end and its tools.

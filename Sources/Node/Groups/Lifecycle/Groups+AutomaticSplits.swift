@@ -43,9 +43,10 @@ extension Groups {
             guard
                 map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
                 !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context),
-                // A disconnected member would have to catch up with a chain of splits.
+                // A disconnected member would have to catch up with a chain of splits. But the replica of one that has been
+                // declared dead may be too large to be replaced in one piece.
                 replicas[group].core.members.voters.allSatisfy({
-                    $0 == context.id || peers.isLinked($0)
+                    $0 == context.id || peers.isLinked($0) || map.member($0.raw)?.isAway == true
                 })
             else { continue }
             if !meter.isSplitSuggested {

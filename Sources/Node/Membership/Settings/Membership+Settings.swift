@@ -6,6 +6,7 @@ public import NodeCore
 internal import PeerProtocol
 public import Peers
 internal import Raft
+internal import Replication
 
 /// The cluster-wide directives and the ACL users. They are part of the map, so every node keeps them durably, and gets them from
 /// the system group's log or from any peer. A node that adopts a new version sends the map to the peers that lack it, and then
@@ -38,6 +39,14 @@ extension Membership {
                     context.access.importID = UInt32(value.span.text) ?? 0
                 } else if name == Self.endedImportKey {
                     context.access.endedImportID = UInt32(value.span.text) ?? 0
+                } else if name == ClusterSettings.evictionHoldKey {
+                    adoptEvictionHold(!value.isEmpty, &context)
+                } else if name == "requirepass" {
+                    // A node that knows the password keeps it, for CONFIG GET, CONFIG REWRITE and `join`.
+                    let known = [context.configuration.requirepass, settings.file.requirepass]
+                    context.configuration.requirepass =
+                        known.first { UserTable.hashed(password: $0) == value.span.text }
+                        ?? value.span.text
                 } else if name != StandbyRecord.key, name != Self.adoptedUsersKey {
                     try context.configuration.set([name, value.span.text])
                 }
@@ -66,6 +75,15 @@ extension Membership {
         // `node-replace-after` may have been lowered.
         context.reconcile(at: context.now.boot)
         orders.append(.settingsChanged)
+    }
+
+    private func adoptEvictionHold(_ isHeld: Bool, _ context: inout NodeContext) {
+        guard exchange(&context.access.holdsEviction, with: isHeld) != isHeld else { return }
+        context.log(
+            .notice,
+            isHeld
+                ? "eviction-suspended effect=\"no key is evicted until the restored keys fit the nodes, or CONFIG SET maxmemory-policy\""
+                : "eviction-resumed")
     }
 
     private func differences(from cluster: ClusterSettings, _ context: borrowing NodeContext)
@@ -133,6 +151,35 @@ extension Membership {
             .compactMap { context.liveness.lastHeard(from: $0) }
         let byMajority = heard.sorted(by: >).prefix(max(0, context.peersForMajority)).last
         context.access.confirmedAt = min(context.now.boot, byMajority ?? context.now.boot)
+    }
+
+    // MARK: Passwords
+
+    /// The values, with `requirepass` replaced by its digest if all nodes understand that. Settings end up in backups and
+    /// archives.
+    static func hashingPassword(in values: [String: [UInt8]], clusterVersion: UInt32) -> [String:
+        [UInt8]]
+    {
+        guard clusterVersion >= UserTable.hashedPasswordsSince, let password = values["requirepass"]
+        else { return values }
+        var hashed = values
+        hashed["requirepass"] = Array(UserTable.hashed(password: password.span.text).utf8)
+        return hashed
+    }
+
+    /// Replaces a password that version 0.1 has stored by its digest. Returns whether that is still pending.
+    mutating func considerStoredPassword(
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> Bool {
+        let stored = map.settings.values.filter { $0.key == "requirepass" }
+        let hashed = Self.hashingPassword(in: stored, clusterVersion: map.clusterVersion)
+        guard hashed != stored, control.replicas[.system].isLeader else { return false }
+        let change = NodeChange.configure(
+            ClusterSettings.Change(
+                base: map.settings.version, token: context.random.next(), values: hashed))
+        proposeNodes(change, &control, &peers, &context)
+        return map.applying(change) != nil
     }
 
     // MARK: First values
@@ -259,7 +306,9 @@ extension Membership {
         _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        let values = Self.completingPolicy(in: values, beside: map?.settings ?? ClusterSettings())
+        let values = Self.hashingPassword(
+            in: Self.completingPolicy(in: values, beside: map?.settings ?? ClusterSettings()),
+            clusterVersion: context.cluster.clusterVersion)
         let change = ClusterSettings.Change(
             base: map?.settings.version ?? 0, token: context.random.next(), values: values)
         guard map?.applying(.configure(change)) != nil else { return false }

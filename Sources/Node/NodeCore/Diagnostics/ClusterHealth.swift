@@ -81,6 +81,15 @@ public struct ClusterHealth {
 }
 
 extension NodeContext {
+    /// Whether this node reaches a majority of the nodes, or the leader of some data group. Unavailable groups do not count
+    /// against it: they are unavailable on every node.
+    public func reachesQuorum(_ replicas: borrowing LocalReplicas) -> Bool {
+        reachesMajority
+            || ClusterHealth(replicas, self).groups.contains {
+                $0.key != .system && $0.value.state.isAvailable
+            }
+    }
+
     /// How many replicas each group of a healthy cluster has: `replication-factor`. The exception is a standalone node, which
     /// is configured to run alone and never had a peer.
     public var replicasWanted: Int {

@@ -152,6 +152,11 @@ public struct BlockedClients: ~Copyable {
         clients[number]?.bytes[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.hasWaited.byte
     }
 
+    /// Tells the leader that the client still waits for the element that was offered to it.
+    public mutating func acceptOffer(_ number: UInt64) {
+        if awaits(number) { news.append((.accepts, number)) }
+    }
+
     // MARK: Ends
 
     /// Ends a wait. Returns false if the wait is unknown or already ending.

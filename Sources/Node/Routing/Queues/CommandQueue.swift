@@ -61,7 +61,7 @@ public struct CommandQueue: ~Copyable {
     private var resends = 0
     /// When the oldest command's reply, or a piece of it, last arrived; or when the first command
     /// was queued.
-    private var repliedAt = Instant(nanoseconds: 0)
+    private(set) var repliedAt = Instant(nanoseconds: 0)
     /// The reply rate while the queue is long.
     private var rate = ReplyRate()
 

@@ -10,6 +10,8 @@ public struct CoordinatedCommands {
         let item: CommandQueue.Item
         /// A blocking command's wait does not count as its duration.
         let isBlocking: Bool
+        /// More than one for a `PipelineBatch`, whose first command is `item`.
+        var commandCount = 1
     }
 
     /// Created for the first cross-group transaction.
@@ -33,7 +35,9 @@ public struct CoordinatedCommands {
     }
 
     func countAwaited(_ counts: inout [SessionID: Int]) {
-        for client in clients.values { counts[client.item.session, default: 0] += 1 }
+        for client in clients.values {
+            counts[client.item.session, default: 0] += client.commandCount
+        }
     }
 
     func checkInvariants() { coordinator?.checkInvariants(awaited: clients.count) }

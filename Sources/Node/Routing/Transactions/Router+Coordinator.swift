@@ -3,7 +3,7 @@ public import Bytes
 public import Cluster
 public import Commands
 internal import Configuration
-internal import Coordination
+public import Coordination
 public import NodeCore
 public import PeerProtocol
 public import RESP
@@ -73,6 +73,18 @@ extension Router {
             isMonitored: isMonitored, user: user)
         coordinated.clients[job] = CoordinatedCommands.Client(
             item: item, isBlocking: waitsUntil != nil)
+        return job
+    }
+
+    /// Hands a part of a pipeline to the coordinator. Returns its job number.
+    ///
+    /// - Parameter item: of the first command.
+    public mutating func beginJob(
+        _ batch: PipelineBatch, _ item: CommandQueue.Item, _ context: inout NodeContext
+    ) -> UInt64 {
+        let job = (coordinated.coordinator ?? coordinator(&context)).begin(batch)
+        coordinated.clients[job] = CoordinatedCommands.Client(
+            item: item, isBlocking: false, commandCount: batch.count)
         return job
     }
 
@@ -224,7 +236,7 @@ extension Router {
         guard routes.contains(group), replicas.leader(of: group, context) != nil else {
             return false
         }
-        return routes[group].byteCount < context.limits.queueBytes
+        return routes[group].hasCapacity(isPipelined: false, context)
     }
 
     private mutating func queue(

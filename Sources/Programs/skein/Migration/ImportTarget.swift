@@ -127,6 +127,7 @@ final class ImportTarget {
             ? try member.connect(seconds: seconds)
             : try member.login.connect(
                 host: nodes[nextNode - 1].host, port: nodes[nextNode - 1].port, seconds: seconds)
+        try node.relaxPipelineOrder()
         guard var id else { return node }
         func call(_ command: Words) throws {
             try Self.check(try node.call(all: [command])[0], of: command)

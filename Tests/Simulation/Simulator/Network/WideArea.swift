@@ -76,7 +76,7 @@ struct WideArea {
     }
 
     private func route(_ from: Int, _ to: Int) -> Route? {
-        guard max(from, to) <= regions.count else { return nil }
+        guard min(from, to) > 0, max(from, to) <= regions.count else { return nil }
         let route = Route(source: regions[from - 1], target: regions[to - 1])
         return paths[route] == nil ? nil : route
     }

@@ -23,6 +23,8 @@ enum Inbound {
     case store(StoreEvent)
     /// A command from an operator.
     case operation(String)
+    /// A checker's command, which has a connection of its own.
+    case probe(String)
 }
 
 /// Everything that a process asks for at the end of a turn: the engine's outbox as plain values.

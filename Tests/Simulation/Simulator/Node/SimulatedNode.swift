@@ -6,6 +6,8 @@ internal import PeerProtocol
 /// A machine: its disk and clocks, which outlive processes, and the process that runs now.
 final class SimulatedNode {
     let number: Int
+    /// For the clone, the node whose configuration it has.
+    var configuredAs: Int?
     var disk = VirtualDisk()
     var snapshots = VirtualSnapshots()
     var clock: NodeClock

@@ -63,6 +63,7 @@ final class SimulatedProcess {
     var hashedUpTo: [UInt32: UInt64] = [:]
 
     private var console: SessionID?
+    private var probe: SessionID?
     private var sessions: [Int: SessionID] = [:]
     private var connections: [SessionID: Int] = [:]
     /// Open peer connections, with the peer that was dialed, if any.
@@ -119,7 +120,8 @@ final class SimulatedProcess {
             damage: recovered.damage.map { "\($0)" }, cutsLog: recovered.repair != nil,
             damagedSnapshots: listing.damaged.map(\.id))
         var configuration = try Configuration.simulated(
-            node: node.number, joins: node.joins, options: options, directives: node.directives)
+            node: node.configuredAs ?? node.number, joins: node.joins, options: options,
+            directives: node.directives)
         let store = SimulatedStore()
         var tier: ColdTier?
         if options.tiering.chance > 0, node.mayTier, !configuration.witness,
@@ -191,7 +193,8 @@ final class SimulatedProcess {
             } else if links[connection] != nil {
                 engine.outputQueued(bytes, for: LinkID(UInt64(connection)))
             }
-        case .operation(let text): operate(text, now: now)
+        case .operation(let text): console = operate(text, replacing: console, now: now)
+        case .probe(let text): probe = operate(text, replacing: probe, now: now)
         case .snapshot(let event): engine.snapshotMoved(event, now: now)
         case .store(let event): engine.storeMoved(event, now: now)
         case .logSpace(let space): engine.logSpaceChanged(to: space, now: now)
@@ -215,13 +218,15 @@ final class SimulatedProcess {
         connections[session] = connection
     }
 
-    /// Runs an operator's command from the node's own console. The reply is ignored.
-    private func operate(_ text: String, now: ClockReading) {
-        if let console { engine.close(console) }
-        console = engine.open(
+    /// Runs a command over a new local connection, and returns that. The reply is ignored.
+    private func operate(_ text: String, replacing former: SessionID?, now: ClockReading)
+        -> SessionID?
+    {
+        if let former { engine.close(former) }
+        let session = engine.open(
             address: "127.0.0.1:1", local: "127.0.0.1:6379", descriptor: 1, now: now)
-        guard let console else { return }
-        engine.receive(Array((text + "\r\n").utf8).span, from: console, now: now)
+        if let session { engine.receive(Array((text + "\r\n").utf8).span, from: session, now: now) }
+        return session
     }
 
     func accesses(of group: UInt32) -> Int { engine.accesses(of: GroupID(group)) }

@@ -16,6 +16,7 @@ public struct FaultOptions: Equatable, Sendable {
         case join, forget, wipe
         case replicate, split, merge, drain, longAbsence
         case isolateRegion, cutRegions, crashRegion, changeDistance, changePolicy
+        case clone, freezeWaiter
 
         /// The disasters that a run draws one by one. The others
         /// are drawn later, so that old seeds keep their runs.
@@ -23,7 +24,8 @@ public struct FaultOptions: Equatable, Sendable {
             ![
                 .fullDisk, .bitRot, .join, .forget, .wipe, .cutPair, .cutOneWay, .cutGraph,
                 .wallJumpEverywhere, .replicate, .split, .merge, .drain, .longAbsence,
-                .isolateRegion, .cutRegions, .crashRegion, .changeDistance, .changePolicy,
+                .isolateRegion, .cutRegions, .crashRegion, .changeDistance, .changePolicy, .clone,
+                .freezeWaiter,
             ]
             .contains($0)
         }
@@ -96,6 +98,8 @@ extension FaultOptions.Disaster {
         case .crashRegion: [.regionCrashed]
         case .changeDistance: [.distanceChanged]
         case .changePolicy: [.policyChanged]
+        case .clone: [.cloned]
+        case .freezeWaiter: [.waiterFrozen]
         }
     }
 }

@@ -1,10 +1,13 @@
 internal import Bytes
 
-/// The end of a disaster.
+/// The end of a disaster, or its next step.
 enum Relief {
     case unblock([(from: Int, to: Int)])
     case healDisk(Int)
     case healWall(Int)
+    case stopClone
+    case freezeWaiter(Simulation.FrozenWaiter, Interval)
+    case pushJob(Simulation.FrozenWaiter)
 }
 
 /// Starts disasters, which may overlap, and ends them.
@@ -68,6 +71,8 @@ extension Simulation {
         case .crashRegion: crashRegion()
         case .changeDistance: changeDistance(duration)
         case .changePolicy: changePolicy()
+        case .clone: cloneAndRestart(node, downtime)
+        case .freezeWaiter: beginWaiting(on: node, freezingFor: duration)
         case .longAbsence:
             kill(node, powerCut: true, .seconds(3 * Int64(options.replaceAfterSeconds)))
         }
@@ -281,6 +286,9 @@ extension Simulation {
                 counts.add(.linkBroken)
                 network.breakConnection(number, now: now, halfOpenChance: 0.2)
             }
+        case .stopClone: stopClone()
+        case .freezeWaiter(let waiter, let duration): freezeWaiter(waiter, for: duration)
+        case .pushJob(let waiter): pushJob(for: waiter)
         case .healDisk(let node): nodes[node].diskSlowness = 1
         case .healWall(let node): nodes[node].clock.healWall()
         }
@@ -288,6 +296,7 @@ extension Simulation {
 
     /// Ends all faults: unblocks the network, corrects the clocks, and starts dead nodes.
     func heal() {
+        stopClone()
         network.options.frames = FrameFaults()
         network.options.livenessLoss = 0
         network.options.spikeChance = 0

@@ -44,7 +44,7 @@ public struct SwarmOptions: Sendable {
     /// `maxmemory-clients` in bytes: in some runs so small that clients are disconnected for it.
     public var clientMemory = 0
     /// `queue-wait-limit`: in some runs so short that commands are refused for it.
-    public var queueWaitLimit = Interval.milliseconds(300)
+    public var queueWaitLimit = Interval.milliseconds(0)
     /// `raft-log-cache`: in some runs so small that entries are read back from the disk.
     public var logCacheBytes = 64 << 20
     public var segmentBytes = 1 << 20
@@ -218,6 +218,20 @@ public struct SwarmOptions: Sendable {
             cutInterval = later.pick([.milliseconds(100), .milliseconds(500)])
         }
         drawRegions(seed: seed, isWanted: hasRegions)
+        drawDefaults(seed: seed)
+    }
+
+    /// Pipeline order, clones and frozen waiters.
+    private mutating func drawDefaults(seed: UInt64) {
+        var random = SeededGenerator(seed: seed ^ 0x6F72_6465)
+        if random.happens(0.25) {
+            directives["pipeline-order"] = "group"
+        } else if random.happens(0.7) {
+            workloads.append(.order)
+        }
+        guard !faults.disasters.isEmpty, nodes > 1 else { return }
+        if random.happens(0.35) { faults.disasters.append(.clone) }
+        if random.happens(0.35) { faults.disasters.append(.freezeWaiter) }
     }
 
     /// As with splits, no entries may be lost.
@@ -430,7 +444,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch, transfers, stale, cached, evictable, changes, etcd, search
+        watch, transfers, stale, cached, evictable, changes, etcd, search, order
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -459,6 +473,7 @@ public enum WorkloadKind: CaseIterable, Sendable {
                 keys: 3, spansGroups: options.spansGroups,
                 spansRegions: options.regionNames.count > 1)
         case .changes: ChangesWorkload()
+        case .order: OrderWorkload()
         case .etcd: EtcdWorkload(options)
         case .search: SearchWorkload(keys: 4, spansGroups: options.spansGroups)
         case .cached: CacheWorkload(keys: 3)

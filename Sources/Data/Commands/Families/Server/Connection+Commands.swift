@@ -153,6 +153,9 @@ enum Connection {
             "skein.consistency", arity: -1, [.noscript, .loading, .stale, .fast], .connection,
             scope: .node(.consistency)),
         CommandSpec(
+            "skein.pipeline", arity: -1, [.noscript, .loading, .stale, .fast, .noAuth], .connection,
+            scope: .node(.pipelineOrder), since: 7),
+        CommandSpec(
             "skein.tag", arity: -2, [.noscript, .loading, .stale, .fast, .noAuth, .skipMonitor],
             .connection, scope: .node(.tag)),
         CommandSpec(

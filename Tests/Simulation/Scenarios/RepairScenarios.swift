@@ -1,0 +1,49 @@
+internal import Bytes
+internal import Cluster
+internal import Configuration
+internal import RESP
+
+@testable import Simulator
+
+/// A repair must not cost keys.
+extension Scenario {
+    static let repairScenarios: [Scenario] = [
+        Scenario(
+            "repair-evicts-nothing",
+            "no node can take a dead node's group whole: it is split first, and no key is evicted",
+            options: halfFullNodes, play: repairEvictsNothing)
+    ]
+
+    private static func halfFullNodes() -> SwarmOptions {
+        var options = threeNodes()
+        options.nodes = 6
+        options.replicationFactor = 3
+        options.groups = 2
+        options.interposes = false
+        options.splitSize = 12 << 20
+        options.maxMemory = 8 << 20
+        options.eviction = .allKeysRandom
+        options.replaceAfterSeconds = 2
+        options.segmentBytes = 1 << 20
+        return options
+    }
+
+    private static func repairEvictsNothing(_ stage: Stage) throws(ScenarioError) {
+        let (count, value) = (1000, String(repeating: "v", count: 8000))
+        try stage.call(1, to: 1, ClientCommand("SKEIN.PIPELINE", "GROUP"))
+        stage.send(
+            1, (0..<count).map { ClientCommand("SET", "\(EvictableWorkload.prefix)\($0)", value) })
+        _ = try stage.awaitReplies(1)
+        stage.pass(.seconds(10))
+        if stage.simulation.nodes[6].process?.keyBytes ?? 0 > 4 << 20 {
+            stage.met("nodes that are more than half full")
+        }
+        stage.kill(6)
+        try stage.wait("the repair", within: .seconds(90)) {
+            stage.simulation.map?.groups.allSatisfy { !$0.placement.names(6) } == true
+        }
+        stage.pass(.seconds(10))
+        let size = try stage.call(1, ClientCommand("DBSIZE"))
+        try stage.expect(size.number == Int64(count), "\(size.summary) of \(count) keys are left")
+    }
+}
