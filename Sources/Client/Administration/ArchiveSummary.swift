@@ -39,7 +39,8 @@ public struct ArchiveSummary: Sendable {
     public var line: String {
         let state =
             cutTime == nil
-            ? "no restorable point yet" : lagMilliseconds == 0 ? "up to date" : "\(lagText) behind"
+            ? "no restorable point yet"
+            : lagMilliseconds > 0 ? "\(lagText) behind" : error == nil ? "up to date" : "failing"
         return "archive: \(url), \(state), archiver on \(node ?? "no node")"
     }
 

@@ -26,9 +26,10 @@ final class ArchiveWriter: Sendable {
     /// - Parameters:
     ///   - mayCreate: whether to begin an archive if the storage has none.
     ///   - systemIndex: how far the cluster's system group has come.
+    ///   - admit: throws if another cluster is writing the archive. Otherwise it returns the new owner, if one is to be recorded.
     init(
         _ store: any ObjectStore, of map: ClusterMap, keys: [[UInt8]], mayCreate: Bool,
-        systemIndex: LogIndex = .max
+        systemIndex: LogIndex = .max, admit: (ArchiveObjects) throws -> ArchiveOwner? = { _ in nil }
     ) throws {
         if try ArchiveReader.identity(in: store) == nil {
             guard mayCreate else {
@@ -47,19 +48,22 @@ final class ArchiveWriter: Sendable {
                 "the archive is not encrypted, but this node has a key; set archive-url to an empty place"
             )
         }
+        // An archive that has ended is not even probed.
+        _ = try archive.catalog.applying(.claim)
+        let owner = try admit(archive.objects)
         guard systemIndex >= archive.catalog.timelines.last?.newest?.sequence ?? 0 else {
             throw ArchiveError.refused(
                 "the archive is ahead of this cluster. If its directories were set back or copied, set archive-url to an empty place"
             )
         }
+        // First, so that a writer that is fenced finds out by whom.
+        if let owner { try archive.objects.write(owner) }
         try Self.claim(&archive)
         claim = archive.link.number
         state = Mutex(State(archive: archive))
     }
 
     private static func claim(_ archive: inout ArchiveReader) throws {
-        // An archive that has ended is not even probed.
-        _ = try archive.catalog.applying(.claim)
         try archive.objects.store.probeConditionalCreate()
         if archive.link.number == 0 { try archive.objects.writeHead(0) }
         for _ in 0..<ArchiveReader.racesMax {

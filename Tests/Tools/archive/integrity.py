@@ -141,7 +141,7 @@ def retention(site):
     load.finish()
     wait_until_archived(cluster)
     # Garbage must not stand in for something that was dropped wrongly.
-    wait(lambda: time.sleep(0.5) or set(site.storage.names()) - {"heartbeat"} == set(site.listing()["objects"]),
+    wait(lambda: time.sleep(0.5) or set(site.storage.names()) - {"heartbeat", "owner", "challenge"} == set(site.listing()["objects"]),
          "all garbage is deleted", 60)
     start, end, listing = kept()
     assert len(listing["backups"]) >= 2 and not first <= set(listing["objects"]), listing

@@ -84,7 +84,8 @@ class Site(migration.Site):
         return self.report("archive", "verify", self.storage.url, *self.key_options, code=code)
 
     def objects(self):
-        return {name: self.storage.read(name) for name in self.storage.names()}
+        """Without those by which archivers find each other, which hold no history."""
+        return {name: self.storage.read(name) for name in self.storage.names() if name not in ("owner", "challenge")}
 
     def new_node(self):
         """A single node that has not started, and its configuration file."""

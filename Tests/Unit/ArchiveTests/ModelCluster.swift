@@ -98,6 +98,8 @@ final class ModelCluster: ArchivedCluster {
                 values: lower.values + upper.values))
     }
 
+    func processes() -> [String] { ["\(id)"] }
+
     func facts() throws -> ClusterFacts {
         let map = try ClusterMap(
             clusterID: (id, id), hashSeed: SipHash(key0: 1, key1: 2), clusterVersion: 1,

@@ -68,6 +68,8 @@ public enum ArchiveFolder: String, CaseIterable, Sendable {
 
     /// The objects that are in no folder.
     public static let identity = "identity", head = "head", heartbeat = "heartbeat"
+    /// These tell whether the cluster that writes the archive is still running. No restore needs them.
+    public static let owner = "owner", challenge = "challenge"
 
     /// The name of a manifest, or with `random` that of an object under a claim.
     public func name(_ number: UInt64, random: UInt64? = nil) -> String {

@@ -8,6 +8,8 @@ public import Snapshot
 /// A running cluster, as one thread of the archiver sees it. Calls block, and may be repeated after an error.
 public protocol ArchivedCluster {
     func facts() throws -> ClusterFacts
+    /// The random numbers of the nodes' processes, sorted. A copy of the cluster has none of them.
+    func processes() throws -> [String]
     /// Committed entries, possibly none, and the term of the one before them. Nil if the nodes have dropped the first.
     func entries(_ request: ChunkBuilder.Request) throws -> (records: [UInt8], precedingTerm: Term)?
     /// Has a snapshot written if need be; nil until there is one.

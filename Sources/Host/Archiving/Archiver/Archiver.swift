@@ -75,6 +75,9 @@ public final class Archiver: Sendable {
         try start("pruning", everyMilliseconds: 250) { [self] in Pruner($0, schedule.retention) }
         try start("keys", everyMilliseconds: 1000) { [self] in KeyRotation($0, readKeys: readKeys) }
         try start("presence", everyMilliseconds: 10_000) { PresenceCheck(writer: $0) }
+        try start("owner", everyMilliseconds: OwnerResponder.intervalMilliseconds) { [self] in
+            OwnerResponder(writer: $0, cluster: connect())
+        }
         try start("heartbeat", everyMilliseconds: 10_000) { [self] in
             Heartbeat(writer: $0, cluster: connect(), url: url)
         }
@@ -90,6 +93,7 @@ public final class Archiver: Sendable {
 
     private func copyLogs() -> Never {
         let cluster = connect()
+        var probe = OwnerProbe()
         var defeats = 0
         var isSuperseded = false
         while true {
@@ -97,9 +101,9 @@ public final class Archiver: Sendable {
                 if isSuperseded {
                     isSuperseded = false
                     defeats += 1
-                    try waitForOtherWriter(defeats: defeats)
+                    try waitForOtherWriter(of: cluster, defeats: defeats)
                 }
-                try copyLogs(of: cluster)
+                try copyLogs(of: cluster, &probe)
             } catch {
                 isSuperseded = error as? ArchiveError == .superseded
                 note(isSuperseded ? nil : error, in: "archive")
@@ -109,7 +113,7 @@ public final class Archiver: Sendable {
     }
 
     /// Claims the archive, and copies until the writer or its storage fails.
-    private func copyLogs(of cluster: any ArchivedCluster) throws {
+    private func copyLogs(of cluster: any ArchivedCluster, _ probe: inout OwnerProbe) throws {
         let facts = try cluster.facts()
         // A standby that starts first would take the place from its primary.
         guard facts.map.settings.values["standby-of"] != Array(url.utf8) else {
@@ -118,7 +122,12 @@ public final class Archiver: Sendable {
         }
         let writer = try ArchiveWriter(
             ObjectStores.open(url), of: facts.map, keys: readKeys(), mayCreate: !facts.hasArchive,
-            systemIndex: facts.systemIndex)
+            systemIndex: facts.systemIndex
+        ) { objects in
+            let processes = try cluster.processes()
+            try probe.check(objects, processes: processes)
+            return ArchiveOwner(processes: processes)
+        }
         defer { writer.close() }
         state.update { $0.writer = writer }
         var copier = LogCopier(writer, cluster)
@@ -137,10 +146,12 @@ public final class Archiver: Sendable {
 
     /// Of two archivers, the one that was fenced stays out until the other falls silent. A large base takes long without a
     /// manifest, so it waits longer each time during a backup, up to an hour.
-    private func waitForOtherWriter(defeats: Int) throws {
+    private func waitForOtherWriter(of cluster: any ArchivedCluster, defeats: Int) throws {
         var archive = try ArchiveReader(url: url, keys: readKeys())
         var changedAt = Self.now
         while true {
+            // The progress of a copy says nothing about this cluster's writes.
+            if try archive.objects.readOwner().isForeign(to: cluster.processes()) { return }
             show(archive.catalog)
             let isBackingUp = archive.catalog.timelines.last?.isBackingUp ?? false
             if Self.now - changedAt >= Int64(1000) << min(isBackingUp ? defeats : 1, 12) { return }
@@ -220,7 +231,7 @@ public final class Archiver: Sendable {
         }
     }
 
-    private static var now: Int64 { Int64(monotonicNanoseconds() / 1_000_000) }
+    static var now: Int64 { Int64(monotonicNanoseconds() / 1_000_000) }
 
     private func pause(milliseconds: Int64) { usleep(UInt32(milliseconds * 1000)) }
 }

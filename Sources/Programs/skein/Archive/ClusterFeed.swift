@@ -191,6 +191,16 @@ final class ClusterFeed {
         throw ConnectionError("its disk does not respond")
     }
 
+    func processes() throws -> [String] {
+        do {
+            let list = try connect().connection.info("raft")["raft_processes"] ?? ""
+            return list.split(separator: "/").map(String.init).sorted()
+        } catch {
+            link = nil
+            throw error
+        }
+    }
+
     private func send(_ command: Words) throws -> ParsedReply {
         do { return try connect().connection.call(all: [command])[0] } catch {
             link = nil
