@@ -70,15 +70,22 @@ struct Attempts {
         var count = 0
         let open = jobs.indices.filter { jobs[$0].outcome == nil && !jobs[$0].needsSession }
         let report = connection.isRESP3 ? trace?.expectReport(from: connection.node) : nil
+        // Shared connections keep no order across groups, so a pipeline asks for it.
+        let isOrdered = open.count > 1 || open.contains { jobs[$0].writesAllKeys }
+        if isOrdered { Command("SKEIN.PIPELINE", "STRICT").encode(into: &bytes) }
         for at in open {
             jobs[at].encode(
                 into: &bytes, tag: trace?.tag(token: at == open[0] ? report?.token : nil))
             count += jobs[at].replyCount
         }
+        if isOrdered {
+            Command("SKEIN.PIPELINE", "GROUP").encode(into: &bytes)
+            count += 2
+        }
         let delivery = await connection.send(
             Request(bytes: bytes, replyCount: count, trace: report))
         pool.noteReplies(over: connection)
-        var replies = delivery.replies[...]
+        var replies = delivery.replies.dropFirst(isOrdered ? 1 : 0)
         for at in open {
             jobs[at].take(replies.prefix(jobs[at].replyCount), failure: delivery.failure)
             replies = replies.dropFirst(jobs[at].replyCount)

@@ -45,6 +45,13 @@ struct Job {
         }
     }
 
+    var writesAllKeys: Bool {
+        guard case .command(let command) = work else { return false }
+        return Self.writesToAllKeys.contains(command.name)
+    }
+
+    private static let writesToAllKeys: Set = ["FLUSHALL", "FLUSHDB", "SWAPDB"]
+
     mutating func number(_ session: String, _ sequence: UInt64) {
         number = (session, sequence)
         copies = 0

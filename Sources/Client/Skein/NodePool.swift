@@ -277,6 +277,8 @@ final class NodePool: Sendable {
     private func open(_ address: NodeAddress, _ slot: Int) async throws -> Connection {
         do {
             let connection = try await connect(address)
+            // The commands of different tasks need no order. A node that lacks this command keeps it anyway.
+            _ = try await connection.ask(["SKEIN.PIPELINE", "GROUP"])
             let isWanted = update(address) { state, at in
                 guard !state.isClosed else { return }
                 state.nodes[at].connections[slot] = .open(connection)

@@ -94,7 +94,8 @@ extension SkeinClient {
     private static let connectionCommands: Set = [
         "ASKING", "AUTH", "CLIENT", "DISCARD", "EXEC", "HELLO", "MONITOR", "MULTI", "PSUBSCRIBE",
         "QUIT",
-        "READONLY", "READWRITE", "RESET", "SELECT", "SKEIN.TAG", "SSUBSCRIBE", "SUBSCRIBE",
+        "READONLY", "READWRITE", "RESET", "SELECT", "SKEIN.PIPELINE", "SKEIN.TAG", "SSUBSCRIBE",
+        "SUBSCRIBE",
         "UNWATCH", "WATCH",
     ]
 
