@@ -42,6 +42,7 @@ SUBCOMMANDS = {
     "console": ("console.main:main", "the console in Chromium, the admin API, watches, traces and the command line"),
     "console --pictures": ("console.pictures:main", "screenshots of the console"),
     "coverage": ("coverage:main", "line coverage by target"),
+    "defaults": ("defaults.main:main", "the README's promises beside copied directories, frozen nodes, partitions, growth and repair"),
     "deployment lint": ("deployment.lint:main", "the files for systemd, Docker, Kubernetes and Helm"),
     "deployment render": ("deployment.lint:rewrite", "renders conf/kubernetes/skein.yaml from the chart, then lints"),
     "deployment haproxy": ("deployment.haproxy:main", "HAProxy in front of a cluster that loses nodes"),

@@ -8,6 +8,7 @@ import time
 
 from ..bench.history import History
 from ..migration.support import Error
+from ..resp import ConnectionLost
 from ..trials import run, same, wait
 
 # One in each half of the slots, so that two groups are both used.
@@ -31,6 +32,19 @@ class Load:
         finally:
             site.cleanup.callback(self.stop)
 
+    @staticmethod
+    def call(node, client, *words):
+        """Only a node that has been isolated may close a connection."""
+        try:
+            return client(*words)
+        except ConnectionLost as error:
+            if "no reply" in str(error):
+                raise
+            wait(lambda: " isolated " in node.log(), "%s explains why it closed a connection" % node.name)
+            with node.inside():
+                client.connection.open()
+            return Error(error)
+
     def succeeded(self, node, reply):
         if isinstance(reply, Error):
             self.errors.append((time.strftime("%T"), node.name, reply))
@@ -43,7 +57,7 @@ class Load:
                 return
             key = self.keys[node, tag] = b"%s%s:%d" % (tag, node.name.encode(), generation)
             begun = time.monotonic()
-            if self.succeeded(node, client("SET", key, value)):
+            if self.succeeded(node, self.call(node, client, "SET", key, value)):
                 self.history.wrote(key, value, begun, time.monotonic())
                 self.acknowledged[node].append(time.monotonic())
             else:
@@ -60,7 +74,7 @@ class Load:
     def read_key(self, node, client, key, bound=0):
         # A read keeps its bound if it would be linearizable had it begun that much earlier.
         begun = time.monotonic() - bound
-        if is_read := self.succeeded(node, reply := client("GET", key)):
+        if is_read := self.succeeded(node, reply := self.call(node, client, "GET", key)):
             self.history.read(key, int(reply or 0), begun, time.monotonic())
         return is_read
 
