@@ -155,6 +155,8 @@ spec:
                       message: region is reserved; it comes from the labels of the Kubernetes node
                     - rule: "!('import-mode' in self)"
                       message: import-mode is reserved; skein import sets it
+                    - rule: "!('eviction-hold' in self)"
+                      message: eviction-hold is reserved; skein restore sets it
                     - rule: "!('bind' in self)"
                       message: bind is reserved; the operator manages the addresses
                     - rule: "!('protected-mode' in self)"

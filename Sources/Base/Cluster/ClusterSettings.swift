@@ -50,11 +50,10 @@ public struct ClusterSettings: Equatable, Sendable {
         return change.base == version && next.fits ? next : nil
     }
 
-    /// The name of the value that suspends eviction while it is not empty. A restore or a recovery sets it, because it puts the
-    /// keys of all nodes on one.
+    /// The directive that suspends eviction. A restore or a recovery sets it, because it puts the keys of all nodes on one.
     public static let evictionHoldKey = "eviction-hold"
 
-    public var holdsEviction: Bool { values[Self.evictionHoldKey]?.isEmpty == false }
+    public var holdsEviction: Bool { values[Self.evictionHoldKey] == Array("yes".utf8) }
 
     /// These settings, with eviction suspended.
     public var holdingEviction: ClusterSettings {

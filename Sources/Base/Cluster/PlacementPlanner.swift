@@ -348,15 +348,19 @@ public struct PlacementPlanner {
     /// Whether a node can take a replica without evicting keys or refusing writes because of it. Every move obeys this: a group
     /// with too few replicas is visible and can be mended, but an evicted key is gone.
     ///
-    /// A cache is always full. So a node may also become as full as the group's present nodes are.
+    /// A cache is always full. So a node may also become as full as other nodes are, if every group that it would hold is
+    /// limited by such a node already.
     func canHold(_ group: ClusterMap.Group, on node: UInt16) -> Bool {
         guard conditions.memoryLimits[node] != nil, !group.placement.voters.contains(node) else {
             return true
         }
         if conditions.awaitsLoads { return false }
-        let present = group.placement.target.map { fill(of: $0) }.max() ?? 0
-        let limit = present > safeFill ? present + Self.fillTolerance : safeFill
-        return fill(of: node, adding: size(of: group) + bytesLeaving[node, default: 0]) <= limit
+        let filled = fill(of: node, adding: size(of: group) + bytesLeaving[node, default: 0])
+        if filled <= safeFill { return true }
+        return ([group] + held[node, default: []].map { groups[$0] }).allSatisfy { group in
+            let fullest = group.placement.target.map { fill(of: $0) }.max() ?? 0
+            return fullest > safeFill && filled <= fullest + Self.fillTolerance
+        }
     }
 
     func hasCapacity(_ node: UInt16, for size: Int) -> Bool {

@@ -136,6 +136,8 @@ public struct Configuration: Sendable, Equatable {
     public var activeExpire = true
     /// `import-mode`: nothing expires or is evicted, and only `skein import` may write.
     public var importMode = false
+    /// `eviction-hold`: nothing is evicted. The cluster turns it off when its keys fit its nodes.
+    public var holdsEviction = false
     /// `ordered-index`: keep an index of the keys' names.
     public var orderedIndex = true
     /// `wal-max-size`: the size of the log beyond which snapshots replace its beginning.

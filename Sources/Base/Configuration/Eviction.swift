@@ -26,6 +26,7 @@ public struct EvictionDirectives: Equatable, Sendable {
 extension Directive {
     static let eviction: [Directive] = [
         .choice("maxmemory-policy", \.eviction.policy, .clusterWide),
+        .flag("eviction-hold", \.holdsEviction, .clusterWide),
         .words(
             "maxmemory-evict-databases", .clusterWide,
             read: { $0.eviction.databases.map(String.init).joined(separator: " ") },

@@ -90,7 +90,17 @@ extension ClusterAdmin {
                 return .init(
                     0, of: 1,
                     "\(address): " + (found.obstacle.isEmpty ? "being looked for" : found.obstacle))
-            case "member": return .init(result: votes)
+            case "member":
+                // A node that has moved is a member at once, even if it does not accept the others yet.
+                let member = try await memberStatus().members.filter { $0.number == found.number }
+                for outcome in try await link.ask(member, ["SKEIN.STATUS"]) {
+                    guard let status = try? NodeStatus(outcome.get()) else { continue }
+                    let peers = status.members.filter { $0.number != found.number }
+                    if !peers.isEmpty, !peers.contains(where: \.isHeard) {
+                        return .init(0, of: 1, "\(address) reaches none of its peers: see its log")
+                    }
+                }
+                return .init(result: votes)
             default: return .init(found.voting, of: found.groups + 1, votes)
             }
         }

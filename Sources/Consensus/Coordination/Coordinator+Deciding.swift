@@ -20,14 +20,14 @@ extension Coordinator {
         func announced(_ reply: Reply, of job: Job) -> Reply {
             attempt.scripts.map { $0.announcements(of: job) + reply } ?? reply
         }
-        let own = job.riders.isEmpty ? [reply] : reply.elements
-        invariant(own.count == 1 + job.riders.count, "not one reply for each job")
-        for (member, reply) in zip([job] + job.riders, own) where member.isPipeline && reply.isError
-        {
+        let own = job.batched.isEmpty ? [reply] : reply.elements
+        invariant(own.count == 1 + job.batched.count, "not one reply for each job")
+        for (member, reply) in zip([job] + job.batched, own)
+        where member.isPipeline && reply.isError {
             return failed(job, attempt, [.error(reply)])
         }
-        for (rider, reply) in zip(job.riders, own.dropFirst()) {
-            rider.committedReply = announced(reply, of: rider)
+        for (member, reply) in zip(job.batched, own.dropFirst()) {
+            member.committedReply = announced(reply, of: member)
         }
         let response = announced(own[0], of: job)
         takeBackRunner(of: attempt)
@@ -100,14 +100,14 @@ extension Coordinator {
         switch job.phase {
         case .preparing(let attempt):
             abort(attempt, hasStepsInFlight: true)
-            dropRiders(of: job, isSuspect: true)
+            dissolveBatch(of: job, isSuspect: true)
             let error = attempt.rounds < Self.manyRounds ? Self.downError : Self.tooSlowError
             if job.isBatch { dissolve(job) } else { finish(job, .error(error)) }
         case .queued, .pausing: finish(job, .error(Self.downError))
         // The groups' leaders finish it. Even a decided one is not acknowledged before all groups have applied it: stale
         // reads, scans, tracking and exports do not look at locks.
         case .deciding, .committing:
-            for rider in job.riders { rider.committedReply = .error(Self.uncertainError) }
+            for member in job.batched { member.committedReply = .error(Self.uncertainError) }
             finish(job, .error(Self.uncertainError))
         case .new, .gathering, .popping, .waiting, .replied:
             invariantFailed("a transaction is late that does not run")
@@ -126,10 +126,12 @@ extension Coordinator {
         outbox.append(.reply(reply, job: job.number))
         leaveQueues(of: job)
         leaveLine(job)
-        if !job.riders.isEmpty { counts.batched += 1 + job.riders.count }
-        for rider in exchange(&job.riders, with: []) {
-            guard let own = rider.committedReply else { invariantFailed("a rider has no reply") }
-            finish(rider, own)
+        if !job.batched.isEmpty { counts.batched += 1 + job.batched.count }
+        for member in exchange(&job.batched, with: []) {
+            guard let own = member.committedReply else {
+                invariantFailed("a batched job has no reply")
+            }
+            finish(member, own)
         }
     }
 }

@@ -10,7 +10,7 @@ internal import Replication
 // attempts wait for the locks of one group after the other.
 //
 // A job whose keys are contended first waits for those in its lowest group, the *gate*. Jobs of other nodes with the same
-// keys wait there too, so it usually gets the rest at once, and the jobs behind it have had time to become its riders.
+// keys wait there too, so it usually gets the rest at once, and the jobs behind it have had time to join its batch.
 extension Coordinator {
     /// Pauses between attempts double up to this, in milliseconds.
     private static let pauseMax: UInt64 = 32
@@ -72,8 +72,8 @@ extension Coordinator {
     /// Waits for the locks in their order, and then begins with the commands.
     func lock(_ locks: ArraySlice<Call>, _ job: Job, _ attempt: Attempt) {
         guard let next = locks.first else {
-            takeRiders(job, attempt)
-            let isRow = job.isTransaction || job.runsScripts || !job.riders.isEmpty
+            formBatch(job, attempt)
+            let isRow = job.isTransaction || job.runsScripts || !job.batched.isEmpty
             return isRow && job.mispredictions < Self.mispredictionsMax
                 ? beginPrediction(job, attempt) : follow(plan(job, attempt), job, attempt)
         }
@@ -183,8 +183,8 @@ extension Coordinator {
         if job.isBatch { return dissolve(job) }
         job.unlockedAttemptsLeft = 0
         let errors = replies.compactMap { if case .error(let error) = $0 { error } else { nil } }
-        let wasShared = !job.riders.isEmpty
-        dropRiders(of: job, isSuspect: !errors.isEmpty || replies.contains(.unknown))
+        let wasShared = !job.batched.isEmpty
+        dissolveBatch(of: job, isSuspect: !errors.isEmpty || replies.contains(.unknown))
         if let error = errors.first {
             if wasShared { return self.attempt(job) }
             let discarded = Reply("-EXECABORT Transaction discarded because of: ".utf8)

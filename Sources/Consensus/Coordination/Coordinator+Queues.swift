@@ -4,11 +4,11 @@ internal import Cluster
 // Jobs of one node that name the same keys queue here, which costs nothing. In the groups they would take locks
 // away from each other, and then need a round for each group. Correctness does not depend on this.
 //
-// The first job takes those that wait behind it along as *riders*: their commands follow its own in one
+// The first job takes those that wait behind it along as a batch: their commands follow its own in one
 // transaction, and all are replied to after its commit (group commit). They are concurrent, so that is one of their
-// possible orders. If the attempt fails, the riders wait again. If it was for an error or a delay, each then runs alone.
+// possible orders. If the attempt fails, the batched jobs wait again. If it was for an error or a delay, each then runs alone.
 extension Coordinator {
-    private static let ridersMax = 63
+    private static let batchedMax = 63
     /// For how long keys count as contended after a conflict, and how many are remembered.
     private static let contentionTime = Interval.seconds(1)
     private static let contendedKeysMax = 1024
@@ -57,30 +57,30 @@ extension Coordinator {
         }
         job.queue.keys = []
         job.queue.followers = []
-        job.riders.forEach(leaveQueues)
+        job.batched.forEach(leaveQueues)
     }
 
-    // MARK: Riders
+    // MARK: Batching
 
     /// Takes the jobs along that wait only for this one, or for each other.
-    func takeRiders(_ job: Job, _ attempt: Attempt) {
+    func formBatch(_ job: Job, _ attempt: Attempt) {
         guard !job.queue.followers.isEmpty, job.mayShare else { return }
         var next = 0
         var passed: [UInt64: Int] = [:]
-        while next <= job.riders.count {
-            for follower in (next == 0 ? job : job.riders[next - 1]).queue.followers {
+        while next <= job.batched.count {
+            for follower in (next == 0 ? job : job.batched[next - 1]).queue.followers {
                 passed[follower.number, default: 0] += 1
                 guard passed[follower.number] == follower.queue.ahead,
                     case .queued = follower.phase,
-                    job.riders.count < Self.ridersMax, follower.mayShare,
+                    job.batched.count < Self.batchedMax, follower.mayShare,
                     attempt.scripts != nil || !follower.runsScripts
                 else { continue }
                 follower.phase = .new
-                job.riders.append(follower)
+                job.batched.append(follower)
             }
             next += 1
         }
-        guard !job.riders.isEmpty else { return }
+        guard !job.batched.isEmpty else { return }
         attempt.givesWayAt = environment.now + environment.batchTimeout
         watchDeadline(of: job)
     }
@@ -88,17 +88,17 @@ extension Coordinator {
     /// The job's attempt is aborted.
     ///
     /// - Parameter isSuspect: one of the jobs may have caused that, and must not delay the others again.
-    func dropRiders(of job: Job, isSuspect: Bool) {
-        guard !job.riders.isEmpty else { return }
+    func dissolveBatch(of job: Job, isSuspect: Bool) {
+        guard !job.batched.isEmpty else { return }
         if isSuspect { job.runsAlone = true }
-        for rider in exchange(&job.riders, with: []) {
-            rider.runsAlone = isSuspect
-            rider.committedReply = nil
-            if rider.queue.ahead > 0 {
-                rider.phase = .queued
-                watchDeadline(of: rider)
+        for member in exchange(&job.batched, with: []) {
+            member.runsAlone = isSuspect
+            member.committedReply = nil
+            if member.queue.ahead > 0 {
+                member.phase = .queued
+                watchDeadline(of: member)
             } else {
-                due.append { [unowned self] in admit(rider) }
+                due.append { [unowned self] in admit(member) }
             }
         }
     }

@@ -66,7 +66,7 @@ public final class Coordinator {
             limit + Interval(nanoseconds: roundTrips * distance.nanoseconds)
         }
 
-        /// How long a batch, or an attempt with riders, may take to get its locks.
+        /// How long a pipeline, or an attempt with batched jobs, may take to get its locks.
         var batchTimeout: Interval { extend(.milliseconds(250), roundTrips: 5) }
 
         func group(of key: Word) -> GroupID { GroupID(map.group(for: HashSlot.of(key: key.span))) }

@@ -50,8 +50,8 @@ final class Job {
     /// The digests of its keys, how many jobs it waits for, and which wait for it: see `Coordinator.start`.
     var queue: (keys: [UInt64], ahead: Int, followers: [Job]) = ([], 0, [])
     /// The jobs that share its current attempt: see `Coordinator+Queues`.
-    var riders: [Job] = []
-    /// For a rider, its reply if the attempt commits.
+    var batched: [Job] = []
+    /// For a batched job, its reply if the attempt commits.
     var committedReply: Reply?
     /// An attempt that it shared has failed.
     var runsAlone = false
@@ -205,7 +205,7 @@ final class Attempt {
     var readsAtLeaders = false
     /// Its rounds cost little, so that only a script with many calls gains from `KeyCopies`.
     var defersCopies = false
-    /// When it fails if it has not reached the decision: it has riders, reads without locks, or runs a pipeline.
+    /// When it fails if it has not reached the decision: it has batched jobs, reads without locks, or runs a pipeline.
     var givesWayAt = Instant.distantFuture
 
     /// - Parameter home: by default the group of the first key, or of slot 0.

@@ -16,13 +16,6 @@ extension Clients {
         let now = context.now.boot
         guard context.whyNoMember == nil, !context.reachesQuorum(replicas) else {
             quorumLostAt = nil
-            // The master can also change without an election that this node hears of.
-            if context.whyNoMember == nil, let group = context.map?.groups.first,
-                let leader = replicas.leader(of: GroupID(group.id), context),
-                context.reaches(leader)
-            {
-                announceMaster(replicas, context)
-            }
             if exchange(&context.cluster.isIsolated, with: false) {
                 context.log(.notice, "isolation-ended")
             }

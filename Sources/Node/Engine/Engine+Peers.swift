@@ -202,9 +202,7 @@ extension Engine {
         context.cluster.hear(of: Leadership(node: announced, term: term), in: group)
         membership.leaderChanged()
         router.routes.wake(group)
-        if group == router.dataGroups.first, groups.replicas.leader(of: group, context) != nil {
-            clients.announceMaster(groups.replicas, context)
-        }
+        if group == router.dataGroups.first { clients.announceMaster(groups.replicas, context) }
     }
 
     // MARK: For the liveness thread

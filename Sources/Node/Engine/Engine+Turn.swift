@@ -198,9 +198,7 @@ extension Engine {
             case .replicaAdded(let group): router.addRoute(to: group, context)
             case .leaderChanged(let group):
                 membership.leaderChanged()
-                if group != .system, groups.replicas[group].core.leader != nil,
-                    groups.replicas.leader(of: group, context) != nil
-                {
+                if group != .system, groups.replicas[group].core.leader != nil {
                     clients.announceMaster(groups.replicas, context)
                 }
             case .refused(let group): router.refusedHere(group, groups.replicas, context)
@@ -311,6 +309,8 @@ extension Engine {
             groups.replicas.withControl { membership.peersWatched(&$0, &peers, &context) }
             groups.considerPromises(now: context.now.boot, context)
             clients.watchQuorum(groups.replicas, &context)
+            // The master can also change without an election that this node hears of.
+            clients.announceMaster(groups.replicas, context)
             // Not in every turn: at the limit it can change with each command.
             let refusal = context.growthRefusal(asLeaderOf: groups.replicas)
             if exchange(&context.capacity.announcedRefusal, with: refusal) != refusal {

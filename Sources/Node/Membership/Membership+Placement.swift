@@ -131,7 +131,7 @@ extension Membership {
         }
         let release = ClusterSettings.Change(
             base: map.settings.version, token: context.random.next(),
-            values: [ClusterSettings.evictionHoldKey: []])
+            values: [ClusterSettings.evictionHoldKey: Array("no".utf8)])
         proposeNodes(.configure(release), &control, &peers, &context)
     }
 

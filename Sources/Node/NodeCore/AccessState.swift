@@ -12,8 +12,7 @@ public struct AccessState {
     public var importID: UInt32 = 0
     /// The last import that was completed or given up, and not just taken over.
     public var endedImportID: UInt32 = 0
-    /// See `ClusterSettings.evictionHoldKey`.
-    public var holdsEviction = false
+
     /// False from the start until this node has compared its settings with its peers', and while it knows of newer ones.
     /// Commands on keys wait meanwhile: a password may have been set while the node was down.
     public var isCurrent = false

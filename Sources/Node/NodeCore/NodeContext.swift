@@ -210,7 +210,8 @@ public struct NodeContext: ~Copyable {
         case .volatileTTL: (order, onlyVolatile) = (.expiry, true)
         }
         // Outdated settings may lack the limit that protects a queue.
-        guard !configuration.acceptsOnlyImporter, access.isCurrent, !access.holdsEviction else {
+        guard !configuration.acceptsOnlyImporter, access.isCurrent, !configuration.holdsEviction
+        else {
             return nil
         }
         return EvictionPolicy(

@@ -61,10 +61,16 @@ public struct Route: ~Copyable {
     /// Pipelines get only a part of the queue, so that they neither starve nor delay other clients. Those of all nodes together
     /// also stay below the leader's limit of uncommitted bytes: a refusal makes a node retransmit its whole queue, and the
     /// duplicates would crowd out new commands. With `queue-wait-limit`, shedding limits the queue instead.
-    public func hasCapacity(isPipelined: Bool, _ context: borrowing NodeContext) -> Bool {
+    ///
+    /// A command that has waited while others were served may use a reserve beyond the limit. Otherwise newcomers could keep
+    /// it waiting forever, because progress suspends its timeout.
+    public func hasCapacity(
+        isPipelined: Bool, blockedSince: Instant?, _ context: borrowing NodeContext
+    ) -> Bool {
         let limit = context.limits.queueBytes
         guard isPipelined, context.configuration.queueWaitLimit == .seconds(0) else {
-            return byteCount < limit
+            let wasOvertaken = blockedSince.map { $0 <= progressAt } ?? false
+            return byteCount < limit + (wasOvertaken ? max(limit / 8, 1 << 10) : 0)
         }
         return byteCount * max(8, context.cluster.peers.count + 1) < limit
     }

@@ -20,7 +20,7 @@ public struct Directive: Hashable, Sendable {
     /// The cluster-wide directives that a standby does not take from its primary.
     static let ownedByStandby: Set = [
         "archive-url", "import-mode", "replication-factor", "survive", "leader-region",
-        "read-regions", "read-replicas", "placement-overrides",
+        "read-regions", "read-replicas", "placement-overrides", "eviction-hold",
     ]
 
     /// Two names of one directive must not be managed with different values.
@@ -49,6 +49,7 @@ public struct Directive: Hashable, Sendable {
         "auto-split": "yes",
         "busy-reply-threshold": "5000",
         "cross-slot": "no",
+        "eviction-hold": "no",
         "hash-max-listpack-entries": "512",
         "hash-max-listpack-value": "64",
         "hll-sparse-max-bytes": "3000",

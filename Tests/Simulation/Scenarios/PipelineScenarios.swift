@@ -21,6 +21,10 @@ extension Scenario {
             "a backlog lasts far longer than request-timeout, but moves: no command fails",
             options: slowQueue, play: pipelineBackpressure),
         Scenario(
+            "full-queue-is-fair",
+            "a node's own polls keep a queue full: a client is served all the same",
+            options: polledQueue, play: fullQueueIsFair),
+        Scenario(
             "flush-is-atomic", "no reader sees FLUSHALL or SWAPDB in only some of the groups",
             options: { ordered(groups: 4) }, play: flushIsAtomic),
     ]
@@ -93,6 +97,26 @@ extension Scenario {
             let count = try stage.awaitReplies(2).first?.number
             try stage.expect(count == 0 || count == 4, "\(count ?? -1) of 4 keys exist")
             try stage.expect(try stage.awaitReplies(1) == [.simple("OK")], "the command has failed")
+        }
+    }
+
+    private static func polledQueue() -> SwarmOptions {
+        var options = threeNodes()
+        options.network.delay = .milliseconds(20) ... .milliseconds(20)
+        options.trackingStaleness = .milliseconds(100)
+        options.limits.queueBytes = 1
+        return options
+    }
+
+    private static func fullQueueIsFair(_ stage: Stage) throws(ScenarioError) {
+        let follower = try stage.waitForLeader() % 3 + 1
+        // Tracking polls the leader more often than once per round trip.
+        try stage.call(1, to: follower, ClientCommand("CLIENT", "TRACKING", "ON", "BCAST"))
+        stage.pass(.seconds(1))
+        for _ in 0..<10 {
+            let reply = try stage.call(2, to: follower, ClientCommand("GET", "k"))
+            try stage.expect(reply == .null, "GET got \(reply.summary)")
+            stage.met("reads behind polls")
         }
     }
 

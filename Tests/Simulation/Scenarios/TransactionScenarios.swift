@@ -19,9 +19,9 @@ extension Scenario {
             "one group's leader loses the client's node at every moment of an MSET, and asks the home group",
             options: acrossFourGroups, play: coordinatorCutOff),
         Scenario(
-            "cross-riders",
+            "cross-batched",
             "clients of all nodes add jobs to one queue: they share their rounds, and each fails alone",
-            options: acrossFourGroups, play: riders),
+            options: acrossFourGroups, play: batchedTransactions),
         Scenario(
             "cross-long",
             "thousands of dependent calls take a few log entries, also from a node without replicas",
@@ -166,7 +166,7 @@ extension Scenario {
         redis.call('XADD', KEYS[3], '*', 'added', id) return {id, redis.call('RPUSH', KEYS[2], id)}
         """, "3", keys[0], keys[1], keys[2])
 
-    private static func riders(_ stage: Stage) throws(ScenarioError) {
+    private static func batchedTransactions(_ stage: Stage) throws(ScenarioError) {
         let count = 20
         for client in 1...6 { try stage.connect(client, to: max(1, client - 3)) }
         for client in [1, 2, 5, 6] { stage.send(client, Array(repeating: addJob, count: count)) }

@@ -127,6 +127,22 @@ def later_node_follows_the_founders(site):
     expect_all_serve(moved + [later.start()])
 
 
+@trial
+def move_is_incomplete_while_the_node_reaches_no_peer(site):
+    members, moved = site.cluster(3), site.members(3)
+    members.append(join(site, "n4", members[0]))
+    moved.append(site.node("n4", "join yes"))
+    expect_all_serve(members)
+    for old, new in zip(members, moved):
+        old.stop()
+        shutil.move(old.dir, new.dir)
+    for node in moved:
+        node.start()
+    added = subprocess.run([TOOL, "node", "add", "127.0.0.1:%d" % moved[3].port, "--cluster-port", str(moved[3].peer_port), "--wait", "5",
+                            "--host", "127.0.0.1:%d" % moved[0].ready().port], capture_output=True, text=True)
+    assert added.returncode != 0 and "reaches none of its peers" in added.stderr, added
+
+
 def archive(node, field):
     return info(node.port, "archive")["archive_" + field]
 

@@ -70,7 +70,7 @@ def restore_evicts_nothing(site):
     same(key_count(client), count)
     assert client("SET", "more", "1").startswith(b"-OOM") and not is_healthy(first)
     # Eviction begins a little below the limit.
-    client.ok("CONFIG", "SET", "maxmemory", used_bytes(first) * 102 // 100)
+    client.ok("CONFIG", "SET", "maxmemory", used_bytes(first) * 102 // 100, "maxmemory-policy", "volatile-lru")
     time.sleep(3)
     same(key_count(client), count)
     client.ok("CONFIG", "SET", "maxmemory", "30mb")

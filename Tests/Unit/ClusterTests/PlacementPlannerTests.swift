@@ -57,6 +57,20 @@ import Testing
         #expect(PlacementPlanner.awaitsRepair(raised, down: []))
     }
 
+    @Test func `a full group does not make the other groups of its receiver evict`() throws {
+        let six = try map((1...6).map { member($0) }, groups: 2)
+        let nodes = six.groups[0].placement.target
+        let away = try #require(six.applying(.away(nodes[0], true)))
+        var conditions = Conditions()
+        conditions.evicts = true
+        for group in six.groups {
+            conditions.loads[group.id, default: GroupLoad()].bytes = 480 << 20
+        }
+        for node in six.members { conditions.memoryLimits[node.id] = 1000 << 20 }
+        conditions.memoryLimits[nodes[1]] = 500 << 20
+        #expect(PlacementPlanner.groupShortOfMemory(away, conditions) == six.groups[0].id)
+    }
+
     @Test(arguments: 1...9, [1, 3, 16, 64])
     func `groups are spread evenly, from the beginning and over nodes that join`(
         nodes: Int, groups: Int

@@ -12,6 +12,7 @@ use spec.secrets.tlsSecret:
    http-tls, etcd-tls]
 use ACL SETUSER: [user, aclfile, acl-reset]
 skein import sets it: [import-mode]
+skein restore sets it: [eviction-hold]
 use spec.etcdTenants: [etcd-port, etcd-tenant]
 use spec.backup: [archive-url]
 use spec.standbyOf: [standby-of]

@@ -21,12 +21,12 @@ struct Planner {
     /// See `Attempt.defersCopies`.
     let defersCopies: Bool
 
-    /// With riders, the reply is an array with that of each job.
+    /// With batched jobs, the reply is an array with that of each job.
     func plan(_ job: Job) -> Plan {
         let commands = job.commands
-        if job.isPipeline, job.riders.isEmpty, let plan = plan(pipeline: commands) { return plan }
-        if job.isTransaction || !job.riders.isEmpty {
-            let jobs = [job] + job.riders
+        if job.isPipeline, job.batched.isEmpty, let plan = plan(pipeline: commands) { return plan }
+        if job.isTransaction || !job.batched.isEmpty {
+            let jobs = [job] + job.batched
             let row = plan(row: jobs)
             // Scripts make their own copies.
             guard case .ask(_, isLast: false, _) = row, commands.count > Self.shortRowMax,

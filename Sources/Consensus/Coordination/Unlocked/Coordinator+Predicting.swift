@@ -110,7 +110,7 @@ extension Coordinator {
             rounds.append(Prediction.Round(calls: calls, replies: []))
         }
         let calls = rounds[prediction.preparedCount...].flatMap(\.calls)
-        if job.mayBeUnlocked, !job.wasUnlocked, job.riders.isEmpty, attempt.groups.isEmpty,
+        if job.mayBeUnlocked, !job.wasUnlocked, job.batched.isEmpty, attempt.groups.isEmpty,
             case .reply = rest, !calls.contains(where: \.operation.use.isKept)
         {
             // A script that could have written, and has not.

@@ -29,11 +29,8 @@ extension Clients {
         if let refusal = context.diskRefusal(adds: false, in: group) {
             return reply(index, refusal.error, &context)
         }
-        guard router.routes[group].hasCapacity(isPipelined: false, context) else {
-            _ = dispatcher.blocked(
-                &sessions[index], progressAt: router.routes[group].progressAt, context)
-            return nil
-        }
+        guard dispatcher.awaitCapacity(&sessions[index], in: router.routes[group], context) == nil
+        else { return nil }
         sessions[index].pipeline.blockedSince = nil
         sessions[index].pipeline.begin(.writes, group)
         let logged = OnceCall.opening(window: window, user: sessions[index].login.user?.number ?? 0)

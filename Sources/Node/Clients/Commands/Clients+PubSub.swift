@@ -1,10 +1,12 @@
 internal import Bytes
+internal import Cluster
 internal import ClusterMode
 public import Commands
 internal import Configuration
 public import NodeCore
 internal import PubSub
 internal import RESP
+internal import Raft
 
 /// SUBSCRIBE and its relatives, and the delivery of pushes. Messages that arrive while a subscription waits for its
 /// confirmation follow that confirmation.
@@ -62,6 +64,10 @@ extension Clients {
     public mutating func announceMaster(
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) {
+        // Without a leader each node names itself, which is not worth a reconnection.
+        guard context.whyNoMember == nil, let group = context.map?.groups.first,
+            let leader = replicas.leader(of: GroupID(group.id), context), context.reaches(leader)
+        else { return }
         // All subscribers get the same message.
         let secure =
             context.configuration.tls.port != 0

@@ -174,7 +174,8 @@ extension Clients {
         guard let group else {
             return router.hasUncertainWrites(sessions[index].id) ? .backpressure : nil
         }
-        return router.routes[group].hasCapacity(isPipelined: false, context)
+        return router.routes[group].hasCapacity(
+            isPipelined: false, blockedSince: sessions[index].pipeline.blockedSince, context)
             ? nil : .queueFull(progressAt: router.routes[group].progressAt)
     }
 

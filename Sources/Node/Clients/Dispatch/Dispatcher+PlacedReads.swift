@@ -92,8 +92,9 @@ extension Dispatcher {
         {
             return refuseOverload(&session, spec, &context)
         }
+        if let step = awaitCapacity(&session, in: router.routes[group], context) { return step }
         guard
-            router.routes[group].byteCount + reads.replicas[group].placedReadBytes
+            reads.replicas[group].placedReadBytes
                 < context.limits.queueBytes
         else {
             return blocked(&session, progressAt: router.routes[group].progressAt, context)

@@ -215,10 +215,7 @@ extension Dispatcher {
         {
             return refuseOverload(&session, spec, &context)
         }
-        guard router.routes[group].hasCapacity(isPipelined: session.pipeline.inFlight > 0, context)
-        else {
-            return blocked(&session, progressAt: router.routes[group].progressAt, context)
-        }
+        if let step = awaitCapacity(&session, in: router.routes[group], context) { return step }
         let read = router.routes[group].append(
             request, to: queue, flags: flags(of: session, for: spec), database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
@@ -281,10 +278,7 @@ extension Dispatcher {
         {
             return refuseOverload(&session, spec, &context)
         }
-        guard router.routes[group].hasCapacity(isPipelined: session.pipeline.inFlight > 0, context)
-        else {
-            return blocked(&session, progressAt: router.routes[group].progressAt, context)
-        }
+        if let step = awaitCapacity(&session, in: router.routes[group], context) { return step }
         if encodedArgumentsCount(of: request) > context.limits.inlineCommandBytes {
             guard session.pipeline.wait == .nothing else { return .wait }
             let bytes = Router.largeCommandBytes(
@@ -362,6 +356,17 @@ extension Dispatcher {
     mutating func blocked(_ session: inout Session, _ context: borrowing NodeContext) -> Step {
         waiting.block(&session, now: context.now.boot)
         return .wait
+    }
+
+    /// Blocks the session if a group's queue is full. Returns nil if its command may be queued.
+    @inline(__always)
+    mutating func awaitCapacity(
+        _ session: inout Session, in route: borrowing Route, _ context: borrowing NodeContext
+    ) -> Step? {
+        route.hasCapacity(
+            isPipelined: session.pipeline.inFlight > 0,
+            blockedSince: session.pipeline.blockedSince, context)
+            ? nil : blocked(&session, progressAt: route.progressAt, context)
     }
 
     /// Backpressure behind other commands. The timeout counts from their last reply, so load alone fails no command.

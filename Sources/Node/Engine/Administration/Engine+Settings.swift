@@ -122,12 +122,7 @@ extension Engine {
         if !shared.isEmpty {
             let importer = clients.importID(of: index)
             let current = context.access.importID
-            var implied = settings(forStandbyOf: changed.archive.standbyOf)
-            if context.access.holdsEviction,
-                shared.contains(where: { $0.name == "maxmemory-policy" })
-            {
-                implied[ClusterSettings.evictionHoldKey] = []
-            }
+            let implied = settings(forStandbyOf: changed.archive.standbyOf)
             let outcome = changeSettings(index, request) { users in
                 if let error = importer.flatMap({ ImportFence.refusal(of: $0, current: current) }) {
                     return .failure(SettingsRefusal(error: error))

@@ -26,7 +26,7 @@ extension Engine {
     private static let followerHostSilenceMax = Interval.seconds(3)
     /// The directives that do not come from the primary.
     private static let ownDirectives =
-        ["standby-of", "archive-url", "import-mode"] + PlacementPolicies.directives
+        ["standby-of", "archive-url", "import-mode", "eviction-hold"] + PlacementPolicies.directives
 
     var standbyRecord: StandbyRecord {
         let bytes = membership.map?.settings.values[StandbyRecord.key]

@@ -52,7 +52,7 @@ struct MemoryPressure {
         let target = limit / 20 * 19
         mayEvict =
             limit > 0 && context.configuration.eviction.policy != .noEviction
-            && !context.configuration.acceptsOnlyImporter && !context.access.holdsEviction
+            && !context.configuration.acceptsOnlyImporter && !context.configuration.holdsEviction
         guard mayEvict, usedBytes > target else {
             reportAt = .distantFuture
             holdsWrites = false

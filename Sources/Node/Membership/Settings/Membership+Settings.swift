@@ -40,7 +40,7 @@ extension Membership {
                 } else if name == Self.endedImportKey {
                     context.access.endedImportID = UInt32(value.span.text) ?? 0
                 } else if name == ClusterSettings.evictionHoldKey {
-                    adoptEvictionHold(!value.isEmpty, &context)
+                    adoptEvictionHold(map.settings.holdsEviction, &context)
                 } else if name == "requirepass" {
                     // A node that knows the password keeps it, for CONFIG GET, CONFIG REWRITE and `join`.
                     let known = [context.configuration.requirepass, settings.file.requirepass]
@@ -78,11 +78,11 @@ extension Membership {
     }
 
     private func adoptEvictionHold(_ isHeld: Bool, _ context: inout NodeContext) {
-        guard exchange(&context.access.holdsEviction, with: isHeld) != isHeld else { return }
+        guard exchange(&context.configuration.holdsEviction, with: isHeld) != isHeld else { return }
         context.log(
             .notice,
             isHeld
-                ? "eviction-suspended effect=\"no key is evicted until the restored keys fit the nodes, or CONFIG SET maxmemory-policy\""
+                ? "eviction-suspended effect=\"no key is evicted until the restored keys fit the nodes, or CONFIG SET eviction-hold no\""
                 : "eviction-resumed")
     }
 

@@ -236,7 +236,7 @@ extension Router {
         guard routes.contains(group), replicas.leader(of: group, context) != nil else {
             return false
         }
-        return routes[group].hasCapacity(isPipelined: false, context)
+        return routes[group].hasCapacity(isPipelined: false, blockedSince: nil, context)
     }
 
     private mutating func queue(
