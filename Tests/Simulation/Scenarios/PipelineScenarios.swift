@@ -70,6 +70,15 @@ extension Scenario {
                     && zip(up, down.reversed()).map(+) == up.map { _ in 3 },
                 "round \(round): the clients got \(up) and \(down)")
         }
+        // The ids of stream entries tell when the commands took effect. Each change of group must have waited.
+        stage.simulation.network.options.delay = .milliseconds(5) ... .milliseconds(5)
+        let additions = (0..<12).map { ClientCommand("XADD", "stream:\($0)", "*", "f", "v") }
+        stage.send(1, additions + [ClientCommand("INCR", "text")])
+        let times = try stage.awaitReplies(1).dropLast().map {
+            Int(String(decoding: $0.bytes?.dropLast(2) ?? [], as: UTF8.self)) ?? 0
+        }
+        try stage.expect(
+            times == times.sorted() && Set(times).count > 4, "the commands ran at \(times)")
         stage.met(
             "batches with an error", times: Int(try stage.info("cross_group_pipelines", of: 1)))
     }
@@ -125,6 +134,9 @@ extension Scenario {
         options.requestTimeout = .milliseconds(500)
         options.turn = .milliseconds(20) ... .milliseconds(20)
         options.limits.queueBytes = 2 << 20
+        // A hundred commands a second, so that both the queue and the wait for it outlast the timeout.
+        options.limits.batchBytes = 2500
+        options.limits.applyBytesPerTurn = 1
         return options
     }
 
@@ -134,12 +146,12 @@ extension Scenario {
         let start = stage.simulation.now
         for client in 1...4 { try stage.connect(client, to: leader) }
         for client in 1...4 {
-            stage.send(client, (0..<1000).map { ClientCommand("SET", "k\($0 % 10)", value) })
+            stage.send(client, (0..<400).map { ClientCommand("SET", "k\($0 % 10)", value) })
         }
         for client in 1...4 {
             let replies = try stage.awaitReplies(client, within: .seconds(50))
             try stage.expect(
-                replies.count == 1000 && replies.allSatisfy { $0.errorText == nil },
+                replies.count == 400 && replies.allSatisfy { $0.errorText == nil },
                 "client \(client): \(replies.compactMap(\.errorText).first ?? "replies are missing")"
             )
         }
