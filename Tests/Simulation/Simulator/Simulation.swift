@@ -290,14 +290,12 @@ public final class Simulation {
         guard finishUpgrade() else { return }
         enter(.draining)
         // Clients retry the calls that were refused for lack of memory, so lift the limit.
-        if options.maxMemory > 0 {
-            for number in presentNodes { operate("CONFIG SET maxmemory 0", at: number) }
-        }
+        var settings = options.maxMemory > 0 ? " maxmemory 0" : ""
         // The final reads must be answered however busy the cluster is.
-        if options.requestTimeout < .seconds(5) {
-            for number in presentNodes {
-                operate("CONFIG SET request-timeout 5000", at: number)
-            }
+        if options.requestTimeout < .seconds(5) { settings += " request-timeout 5000" }
+        // In one command, because a second one would cancel the first on a node that has just started.
+        for number in presentNodes where !settings.isEmpty {
+            operate("CONFIG SET" + settings, at: number)
         }
         guard
             advance(within: options.healing, until: { clients.allSatisfy { $0.state == .retired } })
