@@ -1,5 +1,5 @@
 // swift-tools-version: 6.2
-// Each target lists the modules that it may import: `scripts/check` enforces that, and
+// A target may import its dependencies, and theirs: `scripts/check` enforces that, and
 // `docs/architecture.md` draws it. `docs/testing.md` describes the environment variables.
 import Foundation
 import PackageDescription
@@ -26,8 +26,8 @@ let common: [SwiftSetting] =
 let optimized: [SwiftSetting] =
     environment["SKEIN_DEBUG"] == "1" ? [] : [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
-/// Most tests spend their time in the code under test, and compile much faster without optimization.
-/// Their module would then be emitted by a second job, which expands the macros again.
+/// Compiles three to ten times faster. For code that runs rarely, and for tests that spend their time in the code under test.
+/// The module would then be emitted by a second job, which expands the macros again.
 let unoptimized: [SwiftSetting] = [
     .unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))
 ]
@@ -36,21 +36,18 @@ typealias Dependencies = [Target.Dependency]
 
 func name(of path: String) -> String { URL(fileURLWithPath: path).lastPathComponent }
 
+func library(_ path: String, _ dependencies: Dependencies, settings: [SwiftSetting] = []) -> Target
+{
+    .target(
+        name: name(of: path), dependencies: dependencies, path: path,
+        swiftSettings: common + settings + testable)
+}
+
 /// A deterministic target: it has no sockets, files, threads, clocks or random numbers of its own.
 func pure(_ path: String, _ dependencies: Dependencies, settings: [SwiftSetting] = optimized)
     -> Target
 {
-    .target(
-        name: name(of: path), dependencies: dependencies, path: path,
-        swiftSettings: common + [.strictMemorySafety()] + settings + testable)
-}
-
-func library(_ path: String, _ dependencies: Dependencies, settings: [SwiftSetting] = testable)
-    -> Target
-{
-    .target(
-        name: name(of: path), dependencies: dependencies, path: path,
-        swiftSettings: common + settings)
+    library(path, dependencies, settings: [.strictMemorySafety()] + settings)
 }
 
 /// Links the Swift runtime into a program. With `--static-swift-stdlib`, tests could not share the build.
@@ -77,7 +74,6 @@ func system(_ name: String, _ pkgConfig: String, debian: String) -> Target {
 let smallIndex: SwiftSetting = .unsafeFlags(
     ["-index-ignore-system-modules"], .when(configuration: .release))
 
-/// Tests may also import what their dependencies import.
 func tests(
     _ path: String, _ dependencies: Dependencies, exclude: [String] = [],
     settings: [SwiftSetting] = unoptimized
@@ -104,7 +100,7 @@ let packages: [(url: String, from: Version)] = [
     ("https://github.com/hummingbird-project/hummingbird", "2.28.0"),
 ]
 
-/// In place of the default ones. Hummingbird's add swift-configuration, whose module has the name of one of ours.
+/// In place of the default ones. They leave out code that would only take time to build.
 let traits: [String: Set<Package.Dependency.Trait>] = [
     "hummingbird": ["FullFoundation"], "swift-protobuf": [],
 ]
@@ -124,20 +120,8 @@ let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
 
 // MARK: Targets
 
-let data: Dependencies = ["Commands", "Tenants", "Store", "Cluster", "RESP", "Bytes"]
-/// Everything below the node's parts.
-let belowNode: Dependencies =
-    data + [
-        "NodeCore", "Replication", "PeerProtocol", "Access", "Scripting", "Raft", "Configuration",
-        deque,
-    ]
-/// What a host needs to drive an engine.
-let engine: Dependencies = [
-    "Engine", "NodeCore", "Recovery", "Snapshot", "WAL", "Raft", "Tiering", "Configuration",
-    "Bytes",
-]
-
-let targets: [Target] = [
+/// The server, its tools and their tests. None of them needs SwiftNIO.
+let store: [Target] = [
     system("CLibuv", "libuv", debian: "libuv1-dev"),
     system("CLZ4", "liblz4", debian: "liblz4-dev"),
     system("COpenSSL", "openssl", debian: "libssl-dev"),
@@ -154,17 +138,6 @@ let targets: [Target] = [
             .linkedLibrary(":liblua5.1.a"), .linkedLibrary("m"),
             .unsafeFlags(["-Xlinker", "--wrap=luaS_newlstr"]),
         ]),
-    // RE2 is linked statically, because the name of its shared library changes with most releases.
-    .target(
-        name: "CDocuments", path: "Sources/C/CDocuments",
-        cSettings: cSettings + [.unsafeFlags(["-O2"])],
-        linkerSettings: [.linkedLibrary(":libre2.a"), .linkedLibrary("cbor")]),
-    // Linked statically, so that a node needs no further packages.
-    .target(
-        name: "CSearch", path: "Sources/C/CSearch", cSettings: cSettings,
-        linkerSettings: [
-            .linkedLibrary(":libstemmer.a"), .linkedLibrary(":libutf8proc.a"), .linkedLibrary("m"),
-        ]),
     // The commit in `--version` and INFO. A target of its own, so that a new commit costs only a link.
     .target(
         name: "CCommit", path: "Sources/C/CCommit",
@@ -172,116 +145,155 @@ let targets: [Target] = [
             .define("SKEIN_COMMIT", to: environment["SKEIN_COMMIT"] ?? "unknown")
         ]),
 
+    pure("Sources/Base/Bytes", ["CSkein"]),
+    pure("Sources/Base/Cryptography", ["Bytes", "COpenSSL"]),
+    pure("Sources/Base/RESP", ["Bytes"]),
+    library("Sources/Base/JSONCoding", []),
+    pure("Sources/Base/Slots", ["Bytes"]),
+    pure("Sources/Base/Cluster", ["Slots"]),
+    pure("Sources/Base/Settings", ["Cluster"]),
+    pure("Sources/Base/Directives", ["Settings"], settings: unoptimized),
+
+    pure("Sources/Data/Tiering", ["Bytes", deque]),
+    pure("Sources/Data/Store", ["Tiering", "Slots"]),
+    pure("Sources/Data/Commands", ["Store", "RESP"]),
+    pure("Sources/Data/Access", ["Cryptography", "Commands"]),
+    pure("Sources/Data/RDB", ["Commands"]),
+    pure("Sources/Data/Scripting", ["RDB", "Access", "CScripting"]),
+
+    pure("Sources/Consensus/Raft", ["Bytes", deque]),
+    pure("Sources/Consensus/WAL", ["Raft", "Cryptography"]),
+    pure("Sources/Consensus/Snapshot", ["Raft", "CLZ4"]),
+    pure("Sources/Consensus/PeerProtocol", ["Raft", "Cluster", "RESP"]),
+    pure("Sources/Consensus/Replication", ["Scripting", "PeerProtocol"]),
+    pure("Sources/Consensus/Coordination", ["Replication"]),
+
+    pure("Sources/Node/Planning", ["Cluster"]),
+    pure("Sources/Node/NodeCore", ["WAL", "Snapshot", "Replication", "Planning", "Directives"]),
+    pure("Sources/Node/Peers", ["NodeCore"]),
+    pure("Sources/Node/Groups", ["Peers"]),
+    pure("Sources/Node/Membership", ["Peers"]),
+    pure("Sources/Node/Routing", ["Peers", "Coordination"]),
+    pure("Sources/Node/AccessControl", ["NodeCore"]),
+    pure("Sources/Node/PubSub", ["Peers"]),
+    pure("Sources/Node/ClusterMode", ["Routing"]),
+    pure("Sources/Node/CommandTasks", ["Routing"]),
+    pure("Sources/Node/ChangeConsumers", ["PubSub", "CommandTasks"]),
+    pure("Sources/Node/Sessions", ["ClusterMode", "ChangeConsumers", "AccessControl"]),
+    pure("Sources/Node/Engine", ["Sessions", "Membership", "Groups"]),
+    pure("Sources/Node/NodeAdmin", ["Engine"], settings: unoptimized),
+
+    // Whatever links `Commands` must also link this.
+    pure(
+        "Sources/Features/FeatureRegistry",
+        ["Redis", "JSONFeature", "Bloom", "EtcdFeature", "SearchFeature"]),
+    pure("Sources/Features/Redis", ["Scripting"]),
+    pure("Sources/Features/Bloom", ["RDB"]),
+    pure("Sources/Features/Etcd/Tenants", ["Store"]),
+    pure("Sources/Features/Etcd/EtcdFeature", ["Tenants", "CommandTasks", "AccessControl"]),
+    pure("Sources/Features/JSON/JSONStore", ["Store", "CDocuments"]),
+    pure("Sources/Features/JSON/JSONFeature", ["JSONStore", "RDB"]),
+    // RE2 is linked statically, because the name of its shared library changes with most releases.
+    .target(
+        name: "CDocuments", path: "Sources/Features/JSON/CDocuments",
+        cSettings: cSettings + [.unsafeFlags(["-O2"])],
+        linkerSettings: [.linkedLibrary(":libre2.a"), .linkedLibrary("cbor")]),
+    pure("Sources/Features/Search/Search", ["JSONStore", "RESP", "CSearch", heap]),
+    pure("Sources/Features/Search/Aggregation", ["Search"]),
+    pure("Sources/Features/Search/SearchFeature", ["CommandTasks", "Aggregation"]),
+    // Linked statically, so that a node needs no further packages.
+    .target(
+        name: "CSearch", path: "Sources/Features/Search/CSearch", cSettings: cSettings,
+        linkerSettings: [
+            .linkedLibrary(":libstemmer.a"), .linkedLibrary(":libutf8proc.a"), .linkedLibrary("m"),
+        ]),
+
+    library("Sources/Host/UV", ["Bytes", "CLibuv", "COpenSSL"]),
+    library("Sources/Host/StorageEngines", ["UV", "Cryptography", "Tiering", "CRocksDB"]),
+    library("Sources/Host/DataFiles", ["StorageEngines", "NodeCore", logging]),
+    pure("Sources/Host/Recovery", ["NodeCore"]),
+    library("Sources/Host/Server", ["Engine", "DataFiles", "JSONCoding", "CCommit"]),
+
+    library("Sources/Tools/Administration", ["JSONCoding"], settings: unoptimized),
+    pure("Sources/Tools/Verification", ["RESP"]),
+    library("Sources/Tools/ObjectStorage", []),
+    pure("Sources/Tools/ArchiveFormat", ["Snapshot", "Replication"]),
+    pure("Sources/Tools/Replay", ["ArchiveFormat"]),
+    library("Sources/Tools/ToolSupport", ["Server", "Administration", arguments]),
+    library("Sources/Tools/Archiver", ["ToolSupport", "ObjectStorage", "ArchiveFormat"]),
+    library("Sources/Tools/Backups", ["Recovery", "ToolSupport"]),
+    library("Sources/Tools/Migration", ["Replay", "Backups", "Search"]),
+    library("Sources/Tools/Restoration", ["Migration", "Archiver"]),
+    library("Sources/Tools/Standby", ["Tenants", "Restoration"]),
+    library("Sources/Tools/LoadTesting", ["Verification", "ToolSupport", "ObjectStorage"]),
+    library("Sources/Tools/CLI", ["Standby", "LoadTesting"], settings: unoptimized),
+
+    program(
+        "skein-server", at: "Sources/Programs/skein-server",
+        ["NodeAdmin", "Server", "FeatureRegistry"]),
+    // Its product is `skein`, a name that some file systems do not tell from the module `Skein`.
+    program("skein-admin", at: "Sources/Programs/skein", ["CLI", "FeatureRegistry"]),
+
+    .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
+    tests("Unit/AccessTests", ["Access", "FeatureRegistry"]),
+    tests("Unit/ArchiveTests", ["Archiver", "FeatureRegistry"]),
+    tests("Unit/BytesTests", ["Bytes"]),
+    tests("Unit/ClusterTests", ["Planning"]),
+    tests("Unit/CommandsTests", ["Simulator", "FeatureRegistry"]),
+    tests("Unit/CryptographyTests", ["Cryptography"]),
+    tests("Unit/DirectivesTests", ["Directives"]),
+    tests("Unit/EngineTests", ["Simulator", "Recovery", "Administration", "FeatureRegistry"]),
+    tests("Unit/GroupsTests", ["Groups", "FeatureRegistry"]),
+    tests("Unit/JSONStoreTests", ["JSONStore", "Cluster"]),
+    tests("Unit/MembershipTests", ["Membership", "FeatureRegistry"]),
+    tests("Unit/ObjectStorageTests", ["ObjectStorage"]),
+    tests("Unit/PeerProtocolTests", ["PeerProtocol"]),
+    tests("Unit/PeersTests", ["Peers", "FeatureRegistry"]),
+    tests("Unit/RESPTests", ["RESP"]),
+    tests("Unit/RaftTests", ["Raft"], exclude: ["Scripts"], settings: optimized),
+    tests("Unit/ReplayTests", ["Replay", "FeatureRegistry"]),
+    tests("Unit/ReplicationTests", ["Simulator", "FeatureRegistry"]),
+    tests("Unit/RoutingTests", ["Routing", "FeatureRegistry"]),
+    tests("Unit/ScriptingTests", ["Simulator", "FeatureRegistry"]),
+    tests("Unit/SearchTests", ["Search"]),
+    tests("Unit/ServerTests", ["NodeAdmin", "Backups", "FeatureRegistry"]),
+    tests("Unit/SessionsTests", ["Sessions", "FeatureRegistry"]),
+    tests("Unit/SnapshotTests", ["Simulator", "FeatureRegistry"]),
+    tests("Unit/StoreTests", ["Store"], settings: optimized),
+    tests("Unit/TieringTests", ["Simulator", "StorageEngines", "FeatureRegistry"]),
+    tests("Unit/UVTests", ["UV"]),
+    tests("Unit/VerificationTests", ["Verification"]),
+    tests("Unit/WALTests", ["Simulator", "FeatureRegistry"]),
+
+    pure("Tests/Simulation/Simulator", ["NodeAdmin", "Verification", heap]),
+    pure("Tests/Simulation/Scenarios", ["Simulator"], settings: unoptimized),
+    program(
+        "skein-sim", at: "Tests/Simulation/skein-sim", ["Scenarios", arguments, "FeatureRegistry"]),
+    tests("Simulation/SimulatorTests", ["Scenarios", "FeatureRegistry"]),
+    tests("Process/ProcessTests", ["WAL", "RESP"]),
+    program(
+        "skein-torture", at: "Tests/Process/Torture",
+        ["Simulator", "TestSupport", arguments, "FeatureRegistry"]),
+]
+
+/// The client library, the programs that speak HTTP, gRPC, S3 and Kubernetes, and their tests.
+let nio: [Target] = [
+    .target(
+        name: "Skein",
+        dependencies: [nioSSL, tracing, logging]
+            + products("NIOCore", "NIOPosix", "NIOConcurrencyHelpers", of: "swift-nio")
+            + products("Metrics", of: "swift-metrics")
+            + products("ServiceLifecycle", of: "swift-service-lifecycle"),
+        // A library with unsafe flags cannot be depended on.
+        path: "Sources/Client/Skein",
+        swiftSettings: common + (environment["SKEIN_ONLY"] == "NIO" ? testable : [])),
+
     // The console's files, as bytes in the gateway.
     .target(
         name: "CConsole", path: "Sources/Programs/console", exclude: ["web"], cSettings: cSettings),
-
-    pure("Sources/Base/Bytes", ["CSkein"]),
-    pure("Sources/Base/Cryptography", ["Bytes", "COpenSSL"]),
-    pure("Sources/Base/RESP", ["Bytes", "CSkein"]),
-    library("Sources/Base/JSONValue", []),
-    pure("Sources/Base/Cluster", ["Bytes"]),
-    pure("Sources/Base/Configuration", ["Cluster", "Bytes"]),
-
-    pure("Sources/Data/Tiering", ["Bytes", deque]),
-    pure("Sources/Data/Store", ["Tiering", "Cluster", "Bytes", "CSkein", deque]),
-    pure("Sources/Data/Tenants", ["Store", "Tiering", "Cluster", "Bytes"]),
-    pure("Sources/Data/Documents", ["Store", "Bytes", "CDocuments"]),
-    pure("Sources/Data/Bloom", ["Store", "Bytes"]),
-    pure(
-        "Sources/Data/Search",
-        ["Documents", "Store", "Cluster", "RESP", "Bytes", "CSearch", "CSkein", heap]),
-    pure("Sources/Data/Aggregation", ["Search", "RESP", "Bytes", "CSearch", heap]),
-    pure(
-        "Sources/Data/Commands",
-        ["Search", "Bloom", "Documents", "Tenants", "Store", "Cluster", "RESP", "Bytes"]),
-    pure("Sources/Data/Access", ["Commands", "Tenants", "RESP", "Cryptography", "Bytes"]),
-    pure("Sources/Data/Scripting", data + ["Access", "CScripting"]),
-
-    pure("Sources/Consensus/Raft", ["Bytes", deque]),
-    pure("Sources/Consensus/WAL", ["Raft", "Cryptography", "Bytes"]),
-    pure("Sources/Consensus/Snapshot", ["Raft", "Bytes", "CLZ4"]),
-    pure("Sources/Consensus/PeerProtocol", ["Raft", "Cluster", "RESP", "Bytes"]),
-    pure(
-        "Sources/Consensus/Replication",
-        data + ["Search", "Tiering", "PeerProtocol", "Access", "Scripting", "Raft", deque]),
-    pure("Sources/Consensus/Coordination", data + ["Replication", "Access", "Scripting", "Raft"]),
-
-    pure(
-        "Sources/Node/NodeCore",
-        data + [
-            "Replication", "PeerProtocol", "Access", "Scripting", "WAL", "Snapshot", "Raft",
-            "Tiering", "Configuration", deque,
-        ]),
-    pure("Sources/Node/Peers", belowNode + ["Snapshot"]),
-    pure(
-        "Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot", "Tiering", "Cryptography"]),
-    pure("Sources/Node/Membership", belowNode + ["Peers"]),
-    pure("Sources/Node/Routing", belowNode + ["Peers", "Coordination"]),
-    pure("Sources/Node/AccessControl", belowNode + ["Cryptography"]),
-    pure("Sources/Node/PubSub", belowNode + ["Peers"]),
-    pure("Sources/Node/ClusterMode", belowNode + ["Routing", "Peers"]),
-    pure("Sources/Node/ClientTasks", belowNode + ["Routing"]),
-    pure("Sources/Node/Queries", belowNode + ["ClientTasks", "Aggregation", "Search", "Tiering"]),
-    pure("Sources/Node/ChangeConsumers", belowNode + ["ClientTasks", "PubSub", "Routing"]),
-    pure(
-        "Sources/Node/Clients",
-        belowNode + [
-            "AccessControl", "PubSub", "ClusterMode", "ClientTasks", "ChangeConsumers", "Routing",
-            "Queries", "Peers", "Coordination", "Cryptography",
-        ]),
-    pure(
-        "Sources/Node/Engine",
-        belowNode + [
-            "Clients", "AccessControl", "PubSub", "ClusterMode", "Routing", "Membership", "Groups",
-            "Peers", "Coordination", "WAL", "Snapshot", "Tiering",
-        ]),
-
-    library("Sources/Host/ObjectStorage", []),
-    library("Sources/Host/UV", ["CLibuv", "COpenSSL", "Bytes"]),
-    library("Sources/Host/StorageEngines", ["Tiering", "UV", "Cryptography", "Bytes", "CRocksDB"]),
-    pure(
-        "Sources/Host/Recovery",
-        data + ["NodeCore", "Replication", "PeerProtocol", "WAL", "Snapshot", "Raft", "Tiering"]),
-    library(
-        "Sources/Host/Server",
-        engine + [
-            "StorageEngines", "UV", "Access", "Commands", "Cluster", "Cryptography", "CSkein",
-            "CCommit",
-            "CScripting", "JSONValue", logging,
-        ]),
-    pure(
-        "Sources/Host/Archive",
-        ["Replication", "PeerProtocol", "Snapshot", "Raft", "Cluster", "Cryptography", "Bytes"]),
-    pure(
-        "Sources/Host/Replay",
-        data + ["Archive", "Replication", "PeerProtocol", "Snapshot", "Raft", "Tiering"]),
-    library(
-        "Sources/Host/Archiving",
-        [
-            "Archive", "ObjectStorage", "Server", "UV", "NodeCore", "PeerProtocol", "Snapshot",
-            "Raft", "Cluster", "Cryptography", "Bytes",
-        ]),
-
-    library("Sources/Client/Administration", ["JSONValue"]),
-    pure("Sources/Client/Verification", ["RESP", "Bytes"]),
-    library(
-        "Sources/Client/Skein",
-        [
-            .product(name: "NIOCore", package: "swift-nio"),
-            .product(name: "NIOPosix", package: "swift-nio"),
-            .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-            nioSSL,
-            .product(name: "Metrics", package: "swift-metrics"),
-            .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            tracing, logging,
-        ],
-        // A library with unsafe flags cannot be depended on.
-        settings: environment["SKEIN_ONLY"] == "NIO" ? testable : []),
-
     library(
         "Sources/Gateway/GatewayCore",
-        ["Skein", "JSONValue", "COpenSSL", nioSSL, logging, arguments]
+        ["Skein", "JSONCoding", "COpenSSL", nioSSL, logging, arguments]
             + products("NIOConcurrencyHelpers", of: "swift-nio")),
     // `scripts/protos` generates its code.
     .target(
@@ -289,7 +301,7 @@ let targets: [Target] = [
         exclude: ["Definitions"]),
     library(
         "Sources/Gateway/RPC",
-        ["GatewayCore", "JSONValue", nioSSL, protobuf]
+        ["GatewayCore", "JSONCoding", nioSSL, protobuf]
             + products("NIOCore", "NIOPosix", "NIOHTTP1", of: "swift-nio")
             + products("NIOHTTP2", "NIOHPACK", of: "swift-nio-http2")),
     library(
@@ -299,33 +311,25 @@ let targets: [Target] = [
             + products("UnixSignals", of: "swift-service-lifecycle")),
 
     pure("Sources/Operator/Reconciliation", []),
-    library("Sources/Operator/Manifests", ["Reconciliation", "JSONValue"]),
+    library("Sources/Operator/Manifests", ["Reconciliation", "JSONCoding"], settings: unoptimized),
     library(
         "Sources/Operator/Kubernetes",
-        ["JSONValue", nioSSL] + products("AsyncHTTPClient", of: "async-http-client")
-            + products("NIOCore", "NIOPosix", "NIOHTTP1", of: "swift-nio")),
+        ["JSONCoding", nioSSL] + products("AsyncHTTPClient", of: "async-http-client")
+            + products("NIOCore", "NIOPosix", "NIOHTTP1", of: "swift-nio"), settings: unoptimized),
     library(
         "Sources/Operator/NodeControl",
-        ["Reconciliation", "Administration", "Skein", "COpenSSL", nioSSL, logging]),
+        ["Reconciliation", "Administration", "Skein", "COpenSSL", nioSSL, logging],
+        settings: unoptimized),
     library(
         "Sources/Operator/Controller",
-        ["Kubernetes", "Manifests", "NodeControl", "Reconciliation", "JSONValue"]),
+        ["Kubernetes", "Manifests", "NodeControl", "Reconciliation", "JSONCoding"],
+        settings: unoptimized),
 
-    program("skein-server", at: "Sources/Programs/skein-server", ["Server"]),
-    // Its product is `skein`, a name that some file systems do not tell from the module `Skein`.
-    program(
-        "skein-admin", at: "Sources/Programs/skein",
-        [
-            "ObjectStorage", "Replay", "Replication", "Search", "Tenants", "Tiering",
-            "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
-            "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
-            "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", "Verification", arguments,
-        ]),
     program(
         "skein-gateway", at: "Sources/Programs/skein-gateway",
         [
             "EtcdAPI", "GatewayCore", "Protos", protobuf,
-            "Skein", "Administration", "JSONValue", "CConsole", tracing,
+            "Skein", "Administration", "JSONCoding", "CConsole", tracing,
             .product(name: "NIOHTTP1", package: "swift-nio"), hummingbird,
             nioSSL,
             "COpenSSL", arguments,
@@ -344,57 +348,10 @@ let targets: [Target] = [
         ["Controller", "Kubernetes", arguments]
             + products("UnixSignals", of: "swift-service-lifecycle")),
 
-    .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
-    tests("Unit/BytesTests", ["Bytes"]),
-    tests("Unit/RESPTests", ["RESP"]),
-    tests("Unit/ClusterTests", ["Cluster"]),
-    tests("Unit/ConfigurationTests", ["Configuration"]),
-    tests("Unit/CryptographyTests", ["Cryptography"]),
-    tests("Unit/StoreTests", ["Store"], settings: optimized),
-    tests("Unit/TieringTests", ["StorageEngines", "Simulator", "Commands"]),
-    tests("Unit/DocumentsTests", ["Documents"]),
-    tests("Unit/SearchTests", ["Search"]),
-    tests("Unit/CommandsTests", ["Bloom", "Commands", "Simulator"]),
-    tests("Unit/AccessTests", ["Access"]),
-    tests("Unit/ScriptingTests", ["Scripting", "Simulator"]),
-    tests("Unit/RaftTests", ["Raft"], exclude: ["Scripts"], settings: optimized),
-    tests("Unit/WALTests", ["WAL", "Simulator"]),
-    tests("Unit/SnapshotTests", ["Snapshot", "Simulator"]),
-    tests("Unit/PeerProtocolTests", ["PeerProtocol"]),
-    tests("Unit/ReplicationTests", ["Replication", "Simulator"]),
-    tests("Unit/PeersTests", ["Peers"]),
-    tests("Unit/GroupsTests", ["Groups"]),
-    tests("Unit/MembershipTests", ["Membership"]),
-    tests("Unit/RoutingTests", ["Routing"]),
-    tests("Unit/ClientsTests", ["Clients"]),
-    tests("Unit/EngineTests", ["Engine", "Simulator", "Administration"]),
-    tests("Unit/VerificationTests", ["Verification"]),
-    tests("Unit/ObjectStorageTests", ["ObjectStorage"]),
-    tests("Unit/ArchiveTests", ["Archiving"]),
-    tests("Unit/ReplayTests", ["Replay"]),
-    tests("Unit/UVTests", ["UV"]),
-    tests("Unit/ServerTests", ["Server"]),
     tests("Unit/EtcdAPITests", ["EtcdAPI"]),
     tests("Unit/OperatorTests", ["Controller"]),
-
-    pure(
-        "Tests/Simulation/Simulator",
-        engine + [
-            "Verification", "PeerProtocol", "Peers", "Store", "Cluster", "Cryptography", "RESP",
-            deque, heap,
-        ]),
-    pure(
-        "Tests/Simulation/Scenarios",
-        engine + ["Simulator", "PeerProtocol", "Cluster", "RESP", deque], settings: unoptimized),
-    program("skein-sim", at: "Tests/Simulation/skein-sim", ["Scenarios", "Simulator", arguments]),
-    tests("Simulation/SimulatorTests", ["Scenarios"]),
     tests("Simulation/ReconciliationTests", ["Reconciliation"], settings: optimized),
-
-    tests("Process/ProcessTests", ["WAL", "RESP"]),
     tests("Process/ClientTests", ["Skein", nioSSL]),
-    program(
-        "skein-torture", at: "Tests/Process/Torture",
-        ["Simulator", "TestSupport", "RESP", "Bytes", arguments]),
 ]
 
 // MARK: Parts of the package
@@ -406,29 +363,22 @@ let isDependency =
         atPath: Context.packageDirectory + "/.git/objects/info/alternates")
 
 // Other packages get the client library alone, or the names of all our targets would have to differ from theirs.
-// SKEIN_ONLY keeps the targets that it lists, and fetches only their packages. `NIO` stands for those that need SwiftNIO,
-// and `Store` for all others.
-let httpClients: Set = ["skein-s3", "skein-operator", "Controller", "Kubernetes", "OperatorTests"]
-let nio = httpClients.union([
-    "Skein", "skein-gateway", "CConsole", "ClientTests", "GatewayCore", "Protos", "RPC", "EtcdAPI",
-    "EtcdAPITests", "Reconciliation", "ReconciliationTests", "Manifests", "NodeControl",
-])
-var kept = Set(targets.map(\.name))
-switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
-// async-http-client brings a module named `Configuration`, so it cannot share a build with ours.
-case "": kept.subtract(httpClients)
-case "NIO": kept = nio
-case "Store": kept.subtract(nio)
-case let list: kept = Set(list.split(separator: ",").map(String.init))
-}
-
+// SKEIN_ONLY keeps some targets and what they need, so that nothing else is fetched or built.
+let all = store + nio
+var pending =
+    switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
+    case "": all
+    case "Store": store
+    case "NIO": nio
+    case let list: all.filter { list.split(separator: ",").contains($0.name[...]) }
+    }
+var kept = Set(pending.map(\.name))
 var usedPackages: Set<String> = []
-var pending = targets.filter { kept.contains($0.name) }
 while let target = pending.popLast() {
     for dependency in target.dependencies {
         if case .productItem(_, let package?, _, _) = dependency { usedPackages.insert(package) }
         if case .byNameItem(let name, _) = dependency, kept.insert(name).inserted {
-            pending += targets.filter { $0.name == name }
+            pending += all.filter { $0.name == name }
         }
     }
 }
@@ -442,7 +392,7 @@ let package = Package(
     dependencies: packages.filter { usedPackages.contains(name(of: $0.url)) }.map {
         .package(url: $0.url, from: $0.from, traits: traits[name(of: $0.url)] ?? [.defaults])
     },
-    targets: targets.filter { kept.contains($0.name) },
+    targets: all.filter { kept.contains($0.name) },
     swiftLanguageModes: [.v6],
     cxxLanguageStandard: .cxx17
 )

@@ -3,13 +3,14 @@
 
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
-server=${SKEIN_SERVER:-$root/.build/release/skein-server}
+store_build=$root/.build/release
+server=${SKEIN_SERVER:-$store_build/skein-server}
 nio_build=$root/.build/nio nio_flags=
 if [ "${SKEIN_NIO_UNOPTIMIZED:-}" = 1 ]; then
     nio_build=$root/.build/nio-unoptimized nio_flags="-Xswiftc -Onone -Xswiftc -no-emit-module-separately-wmo -Xcc -O0"
 fi
 gateway=${SKEIN_GATEWAY:-$nio_build/release/skein-gateway}
-simulator=${SKEIN_SIM:-$root/.build/release/skein-sim}
+simulator=${SKEIN_SIM:-$store_build/skein-sim}
 
 # say WORD...: prints a message. fail WORD...: the same, and exits.
 say() { printf '%s\n' "$*"; }
@@ -115,8 +116,8 @@ build_nio() { SKEIN_ONLY=NIO $fast swift build --package-path "$root" --scratch-
 # lower_priority: gives this subshell, and what it starts, only the processor time that others leave over.
 lower_priority() { sh -c 'chrt -i -p 0 $PPID 2>/dev/null || renice -n 19 $PPID >/dev/null' || true; }
 
-# build_release PRODUCT... [-- OPTION...]: builds programs of the store.
-build_release() {
+# build_products PRODUCT... [-- OPTION...]: builds programs of the store.
+build_products() {
     need_to_build
     tell_commit
     products=
@@ -128,13 +129,13 @@ all_programs="skein-server skein skein-sim skein-torture"
 
 # build_beside PRODUCT: builds a program that needs SwiftNIO, and links it beside the other programs, where they look for it.
 build_beside() { need_to_build && build_nio --product "$1" && link_beside "$1"; }
-link_beside() { ln -sf "$nio_build/release/$1" "$root/.build/release/$1"; }
+link_beside() { ln -sf "$nio_build/release/$1" "$store_build/$1"; }
 
 # need_programs PRODUCT...: brings the server and these programs up to date, unless SKEIN_SERVER names other binaries.
 need_programs() {
     [ -z "${SKEIN_SERVER:-}" ] || { [ -x "$server" ] && return 0; } || fail "SKEIN_SERVER=$server is not there"
     for program in skein-server "$@"; do
-        case "$program" in skein-gateway | skein-s3 | skein-operator) build_beside "$program" ;; *) build_release "$program" ;; esac >&2
+        case "$program" in skein-gateway | skein-s3 | skein-operator) build_beside "$program" ;; *) build_products "$program" ;; esac >&2
     done
 }
 

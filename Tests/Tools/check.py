@@ -41,6 +41,8 @@ CODE_DOCUMENTS = ["docs/architecture.md", "docs/consistency.md", "docs/decisions
 FOREIGN_NAMES = {"BorrowToDestructure", "UniqueArray", "WatchdogSec"}
 
 TOP_LEVEL = {"Package.swift", "Sources", "Tests", "conf", "scripts", "docs", "README.md", "LICENSE"}
+# A target of one of these folders of Sources may not depend on a later one.
+LAYERS = ["Base", "Data", "Consensus", "Node", "Host", "Features", "Tools"]
 GENERATED = ".pb.swift"  # by scripts/protos
 SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
 
@@ -89,19 +91,29 @@ def has_import_rules(target):
     return is_pure(target) or target.folder.startswith("Sources/") and target.name != "skein-gateway"
 
 
+def check_layers(targets):
+    ranks = {name: LAYERS.index(layer) for name, target in targets.items() if (layer := target.folder.split("/")[1]) in LAYERS}
+    for name, rank in ranks.items():
+        for dependency in sorted(targets[name].dependencies):
+            if ranks.get(dependency, 0) > rank:
+                problem("Package.swift: %s depends on %s, which is in a higher layer" % (name, dependency))
+
+
 def check_source(path, text, target):
     permitted = target.dependencies | IMPORT_EXCEPTIONS.get(os.path.basename(path), set())
     if not is_pure(target):
         permitted |= SYSTEM_MODULES
     if target.folder.startswith("Sources/Gateway/"):
         permitted |= {"Foundation"}
+    if "AsyncHTTPClient" in target.dependencies:
+        permitted |= {"FoundationEssentials"}
     for module in IMPORT.findall(text):
         if module not in permitted:
             problem("%s: may not import %s" % (path, module))
     for number, line in enumerate(text.splitlines(), 1):
         if is_pure(target) and IMPURE.search(line.split("//")[0]):
             problem("%s:%d: not deterministic: %s" % (path, number, line.strip()))
-        if target.type != "executable" and re.match(r"\s*(?:debugP|p)rint\(", line):
+        if target.type != "executable" and target.name not in ("CLI", "ToolSupport") and re.match(r"\s*(?:debugP|p)rint\(", line):
             problem("%s:%d: libraries do not print" % (path, number))
 
 
@@ -175,6 +187,7 @@ def main():
     # A library with unsafe flags cannot be depended on.
     if "unsafeFlags" in targets["Skein"].settings:
         problem("Package.swift: Skein has unsafe flags")
+    check_layers(targets)
     checked = [target for target in targets.values() if has_import_rules(target)]
     listing = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], capture_output=True, text=True, check=True)
     for path in listing.stdout.splitlines():

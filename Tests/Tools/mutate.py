@@ -21,7 +21,7 @@ import subprocess
 import sys
 import tempfile
 
-from . import ROOT, schemata
+from . import ROOT, package, schemata
 
 PATCHES = os.path.join(ROOT, "Tests", "Simulation", "Mutations")
 COPY = os.path.join(ROOT, ".build", "mutations")
@@ -137,13 +137,15 @@ def build_together(originals, mutants):
     """
     shared = {number for number, sources in mutants.items()
               if all(path.endswith(".swift") and schemata.is_switchable(originals[path].decode(), text) for path, text in sources.items())}
+    folders = [target.folder for target in package.targets().values()]
     while True:
         contents, owners = {**originals, "Sources/C/CSkein/mutation.c": schemata.DEFINITION.encode()}, {}
         for path in {path for number in shared for path in mutants[number]}:
             variants = {number: mutants[number][path] for number in sorted(shared) if path in mutants[number]}
             text, owners[path] = schemata.combine(originals[path].decode(), variants)
             contents[path] = text.encode()
-            contents[os.path.join(*path.split("/")[:3], "ActiveMutation.swift")] = schemata.DECLARATION.encode()
+            folder = next(each for each in folders if path.startswith(each + "/"))
+            contents[os.path.join(folder, "ActiveMutation.swift")] = schemata.DECLARATION.encode()
         errors = build(contents)
         if not errors:
             return shared

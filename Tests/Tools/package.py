@@ -7,7 +7,7 @@ import subprocess
 
 from . import ROOT
 
-# `folder` is relative to the repository. `settings` is the JSON text of the build settings.
+# `folder` is relative to the repository. `dependencies` include the indirect ones. `settings` is the JSON text of the build settings.
 Target = collections.namedtuple("Target", "name type folder dependencies settings")
 
 
@@ -23,4 +23,14 @@ def targets():
         folder = os.path.normpath(target.get("path") or os.path.join("Tests" if kind == "test" else "Sources", name))
         dependencies = {next(iter(each.values()))[0] for each in target["dependencies"]}
         found[name] = Target(name, kind, folder, dependencies, json.dumps(target["settings"]))
+    return {name: target._replace(dependencies=reachable(name, found)) for name, target in found.items()}
+
+
+def reachable(name, targets):
+    """The direct and indirect dependencies of a target."""
+    found, pending = set(), [name]
+    while pending:
+        added = targets[pending.pop()].dependencies - found
+        found |= added
+        pending += added & targets.keys()
     return found

@@ -18,6 +18,7 @@
 // version, and unknown flags and versions are refused.
 
 public import Bytes
+internal import Slots
 
 extension ClusterMap {
     /// The first byte of the encoding.

@@ -1,4 +1,5 @@
 public import Bytes
+public import Slots
 
 /// The configuration that is equal on all nodes. It is created by the genesis entry, the first in
 /// the system group's log, and changed by later entries there (`NodeChange`).

@@ -13,23 +13,23 @@
 /// Each placement policy has sets of its own. Only those of the cluster's policy are logged; the others start from them.
 public struct Copysets: Sendable {
     /// Nodes that hold groups together.
-    struct Team: Equatable {
+    public struct Team: Equatable, Sendable {
         /// Ascending.
-        let nodes: [UInt16]
+        public let nodes: [UInt16]
         /// The team's busiest node is in so many teams. So the team gets that fraction of a whole set's data.
-        let divisor: Int
+        public let divisor: Int
     }
 
     /// Each begins with one team, which its leftover nodes follow.
     public let sets: [[UInt16]]
     /// In the order of the sets.
-    let teams: [Team]
+    public let teams: [Team]
     private let rules: TeamRules
 
     /// The sets that the map's nodes should form now. `map.layout` follows with the next entry.
     public init(_ map: ClusterMap) { self.init(map, under: map.policies.base) }
 
-    init(_ map: ClusterMap, under policy: PlacementPolicy) {
+    public init(_ map: ClusterMap, under policy: PlacementPolicy) {
         // A node that comes back with an empty directory has another id, and takes its own place.
         let former = map.layout.copysets.map { set in
             set.map { id in map.member(id).flatMap { map.member(named: $0.name)?.id } ?? id }
@@ -40,7 +40,9 @@ public struct Copysets: Sendable {
     }
 
     /// The sets of a new cluster.
-    init(founders: [ClusterMap.Member], under policy: PlacementPolicy, replicationFactor: Int) {
+    public init(
+        founders: [ClusterMap.Member], under policy: PlacementPolicy, replicationFactor: Int
+    ) {
         let regions = RegionRules(policy, nodes: founders, replicationFactor: replicationFactor)
         self.init(of: founders, replicationFactor: replicationFactor, regions: regions)
     }

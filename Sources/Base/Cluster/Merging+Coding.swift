@@ -5,6 +5,7 @@
 //       | for both parents: u32 id | u16 last slot at birth | placement
 
 internal import Bytes
+internal import Slots
 
 extension ClusterMap {
     func encodeMerges(into buffer: inout ByteBuffer) {

@@ -1,3 +1,5 @@
+internal import Slots
+
 /// How two adjacent groups become one. A new group takes their slots and both retire, so a group's range never grows.
 ///
 /// 1. `planMerge` makes them partners, and moves one to the nodes of the other. Any other move cancels the plan.

@@ -1,4 +1,5 @@
 public import Bytes
+public import Slots
 
 /// A change of the cluster's nodes: the payload of an entry of kind `nodes` in the system group.
 ///

@@ -34,7 +34,8 @@ public struct Placement: Equatable, Sendable {
         term = 0
     }
 
-    init(founders: [UInt16], voters: [UInt16], target: [UInt16], since: UInt64, term: UInt64) {
+    public init(founders: [UInt16], voters: [UInt16], target: [UInt16], since: UInt64, term: UInt64)
+    {
         self.founders = founders
         self.voters = voters
         self.target = target

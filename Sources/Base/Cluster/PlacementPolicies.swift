@@ -1,3 +1,5 @@
+public import Slots
+
 /// The policy of every slot, as the cluster-wide directives define it.
 ///
 /// `placement-overrides` is a list of words. A hash tag or a range of slots begins an override, and the words after it

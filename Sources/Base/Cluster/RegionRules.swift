@@ -4,7 +4,7 @@
 ///    the planner break a policy: the group waits with one voter less.
 /// 2. If they cannot, the number of replicas comes first, and placement is as close to the policy as possible.
 /// 3. With one region, or none, all nodes are allowed and cost the same.
-struct RegionRules: Sendable {
+public struct RegionRules: Sendable {
     /// The region of all voters under `survive zone`; nil if they are spread.
     private(set) var home: String?
     /// Whether rule 1 applies.
@@ -16,7 +16,7 @@ struct RegionRules: Sendable {
     /// The most voters that a group can lose.
     private var minority = 0
 
-    init() {}
+    public init() {}
 
     /// - Parameters:
     ///   - nodes: those that are neither leaving nor drained.
@@ -62,7 +62,7 @@ struct RegionRules: Sendable {
     }
 
     /// Whether a region may have a voter, if it has `others` of the group's voters already.
-    func allows(_ region: String, beside others: Int = 0) -> Bool {
+    public func allows(_ region: String, beside others: Int = 0) -> Bool {
         guard isStrict else { return true }
         return home.map { $0 == region } ?? (!region.isEmpty && others < minority)
     }

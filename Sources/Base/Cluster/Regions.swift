@@ -1,3 +1,5 @@
+public import Slots
+
 /// The regions of the nodes, and whether they can meet the placement policies.
 ///
 /// Commands that would make a policy impossible are refused. It can become so anyway, by a restart with another label or
@@ -91,11 +93,11 @@ extension ClusterMap {
     /// The nodes that a policy can count on: `holders`, and those that are away.
     var assignable: [Member] { staying.filter { !$0.isDrained } }
 
-    func groups(under policy: PlacementPolicy) -> [Group] {
+    public func groups(under policy: PlacementPolicy) -> [Group] {
         policies.overrides.isEmpty ? groups : groups.filter { self.policy(of: $0) == policy }
     }
 
-    func regionRules(for policy: PlacementPolicy) -> RegionRules {
+    public func regionRules(for policy: PlacementPolicy) -> RegionRules {
         guard members.contains(where: { !$0.region.isEmpty }) else { return RegionRules() }
         return RegionRules(
             policy, nodes: assignable, replicationFactor: replicationFactor,

@@ -1,3 +1,5 @@
+public import Slots
+
 /// How a group is split in two.
 ///
 /// When the group has no locks and takes no new ones, the system group logs that its upper slots go to a new group
@@ -14,7 +16,7 @@ extension ClusterMap {
     }
 
     /// The groups that cannot move: all such groups, and merged ones whose parents are not dropped yet.
-    var splittingGroups: Set<UInt32> {
+    public var splittingGroups: Set<UInt32> {
         Set(groups.flatMap { group in group.parent.map { [group.id, $0] } ?? [] })
             .union(groups.lazy.filter { $0.merge != nil }.map(\.id))
     }

@@ -1,6 +1,6 @@
 /// Which nodes may hold a group together: never two of one host, witnesses only as a minority, in the regions
 /// that the policy wants, in as many zones as there are, and with no witness where a node with keys would do.
-struct TeamRules: Sendable {
+public struct TeamRules: Sendable {
     let replicationFactor: Int
     /// The nodes of a team: `replicationFactor`, if there are enough.
     var width: Int { best.count }
@@ -10,33 +10,34 @@ struct TeamRules: Sendable {
     /// The best team of all nodes, which the others must equal.
     private(set) var best: [UInt16] = []
 
-    init(_ nodes: [ClusterMap.Member], replicationFactor: Int, regions: RegionRules = RegionRules())
-    {
+    public init(
+        _ nodes: [ClusterMap.Member], replicationFactor: Int, regions: RegionRules = RegionRules()
+    ) {
         self.regions = regions
         self.replicationFactor = replicationFactor
         members = Dictionary(uniqueKeysWithValues: nodes.map { ($0.id, $0) })
         best = pick(from: nodes.map(\.id))
     }
 
-    func isWitness(_ node: UInt16) -> Bool { members[node]?.isWitness ?? false }
+    public func isWitness(_ node: UInt16) -> Bool { members[node]?.isWitness ?? false }
 
-    func outnumberWitnesses(_ nodes: [UInt16]) -> Bool {
+    public func outnumberWitnesses(_ nodes: [UInt16]) -> Bool {
         2 * nodes.count(where: isWitness) < nodes.count
     }
 
-    func sharesMachine(_ node: UInt16, with others: [UInt16]) -> Bool {
+    public func sharesMachine(_ node: UInt16, with others: [UInt16]) -> Bool {
         guard let own = members[node], !own.machine.isEmpty else { return false }
         return others.contains { members[$0].map(own.sharesMachine) ?? false }
     }
 
     /// How many of the others are in a node's zone.
-    func crowding(of node: UInt16, beside others: [UInt16]) -> Int {
+    public func crowding(of node: UInt16, beside others: [UInt16]) -> Int {
         guard let zone = members[node]?.zone, !zone.isEmpty else { return 0 }
         return neighbors(of: node, among: others).count { members[$0]?.zone == zone }
     }
 
     /// See `RegionRules.cost`.
-    func regionCost(of node: UInt16, beside others: [UInt16]) -> Int {
+    public func regionCost(of node: UInt16, beside others: [UInt16]) -> Int {
         guard regions.hasRegions else { return 0 }
         return regions.cost(of: region(of: node), beside: neighbors(of: node, among: others).count)
     }
@@ -54,14 +55,14 @@ struct TeamRules: Sendable {
     }
 
     /// Whether a node may join these in a group.
-    func fits(_ node: UInt16, beside others: [UInt16]) -> Bool {
+    public func fits(_ node: UInt16, beside others: [UInt16]) -> Bool {
         !others.contains(node) && !sharesMachine(node, with: others)
             && (!isWitness(node) || outnumberWitnesses(others + [node]))
             && isInAllowedRegion(node, beside: others)
     }
 
     /// Lower is better.
-    func flaws(of team: [UInt16]) -> (regions: Int, crowding: Int, witnesses: Int) {
+    public func flaws(of team: [UInt16]) -> (regions: Int, crowding: Int, witnesses: Int) {
         let cost = team.indices.reduce(0) {
             $0 + regionCost(of: team[$1], beside: Array(team[..<$1]))
         }

@@ -267,3 +267,19 @@ extension ReplyWriter {
         }
     }
 }
+
+extension ReplyWriter {
+    /// A name and a number in a map.
+    public mutating func field(_ name: StaticString, _ value: Int) {
+        bulk(name)
+        integer(Int64(value))
+    }
+}
+
+extension ReplyWriter {
+    /// Writes the reply to a HELP subcommand.
+    public mutating func help(_ lines: [String]) {
+        array(lines.count)
+        for line in lines { simple(Array(line.utf8).span) }
+    }
+}

@@ -6,6 +6,7 @@ public import RESP
 public import Raft
 public import Replication
 public import Scripting
+public import Slots
 
 /// Runs the commands of this node's clients whose keys are in several groups, by two-phase locking and two-phase commit.
 ///

@@ -5,6 +5,7 @@ internal import Commands
 internal import RESP
 internal import Raft
 internal import Replication
+internal import Slots
 
 /// A client's command or transaction, through all attempts at it.
 final class Job {

@@ -4,6 +4,7 @@ internal import Commands
 internal import RESP
 internal import Replication
 internal import Scripting
+internal import Slots
 internal import Store
 
 /// Where the coordinator executes commands and scripts itself: a keyspace that only `execute` leaves keys in.

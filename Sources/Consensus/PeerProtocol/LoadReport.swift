@@ -1,5 +1,6 @@
 public import Bytes
 public import Cluster
+public import Slots
 
 /// What a leader has measured of its group. The body of a `loads` frame is a sequence of these:
 ///

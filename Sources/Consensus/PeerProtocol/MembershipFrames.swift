@@ -1,5 +1,6 @@
 public import Bytes
 public import Cluster
+public import Slots
 
 /// Why the node of a data directory can never be a member of its cluster again. The number is
 /// stored on disk.

@@ -13,8 +13,8 @@ public struct LivenessPing: Equatable, Sendable {
     public var priority = LivenessPing.usualPriority
     /// The sender is still loading its snapshots, and would be unable to serve as a leader.
     public var isLoading = false
-    /// The sender is building secondary indexes, and as a leader would keep queries waiting. Only a hint.
-    public var isIndexing = false
+    /// The sender could lead, but would keep some reads waiting. Only a hint.
+    public var isWarmingUp = false
 
     /// The priority of a node that sets none.
     public static let usualPriority = 100
@@ -25,7 +25,7 @@ public struct LivenessPing: Equatable, Sendable {
     /// `u8 1 | u8 version | u16 sender | u16 priority + 1, or 0 | u16 flags | u64 boot, time, sequence`.
     public static let encodedBytes = 32
     fileprivate static let loadingFlag: UInt32 = 1 << 16
-    fileprivate static let indexingFlag: UInt32 = 1 << 17
+    fileprivate static let warmingUpFlag: UInt32 = 1 << 17
 
     public init(sender: NodeID, boot: UInt64, sendTime: Instant, sequence: UInt64) {
         self.sender = sender
@@ -91,7 +91,7 @@ public enum LivenessMessage: Equatable, Sendable {
         case .ping(let ping):
             let flags =
                 (ping.isLoading ? LivenessPing.loadingFlag : 0)
-                | (ping.isIndexing ? LivenessPing.indexingFlag : 0)
+                | (ping.isWarmingUp ? LivenessPing.warmingUpFlag : 0)
             Self.encodeHead(1, ping.sender, UInt32(ping.priority + 1) | flags, into: &buffer)
             buffer.append(littleEndian: ping.boot)
             buffer.append(littleEndian: ping.sendTime.nanoseconds)
@@ -139,7 +139,7 @@ public enum LivenessMessage: Equatable, Sendable {
             let priority = Int(extra & 0xFFFF)
             if priority > 0 { ping.priority = min(priority - 1, LivenessPing.priorityMax) }
             ping.isLoading = extra & LivenessPing.loadingFlag != 0
-            ping.isIndexing = extra & LivenessPing.indexingFlag != 0
+            ping.isWarmingUp = extra & LivenessPing.warmingUpFlag != 0
             message = .ping(ping)
         case 2:
             var pong = LivenessPong(

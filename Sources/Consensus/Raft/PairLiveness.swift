@@ -141,7 +141,7 @@ public final class PairLiveness: Sendable {
 
     private let ownPriority = Atomic(LivenessPing.usualPriority)
     private let ownLoading = Atomic(false)
-    private let ownIndexing = Atomic(false)
+    private let ownWarmingUp = Atomic(false)
     let slackNanoseconds = Atomic<Int64>(0)
     let distanceNanoseconds = Atomic<Int64>(0)
     let state: Mutex<State>
@@ -181,8 +181,8 @@ public final class PairLiveness: Sendable {
         var dates: PeerDates?
         /// Its leader priority, from its pings.
         var priority = LivenessPing.usualPriority
-        /// Whether its newest ping said that it is loading, or indexing.
-        var isLoading = false, isIndexing = false
+        /// Whether its newest ping said that it is loading, or warming up.
+        var isLoading = false, isWarmingUp = false
         /// When the peer link went down; nil while it is up or was never reported.
         var linkDownSince: Instant?
         /// From a ping until its pong; statistics only.
@@ -259,16 +259,16 @@ public final class PairLiveness: Sendable {
         }
     }
 
-    /// Whether this node is building secondary indexes; sent in its pings.
-    public var isIndexing: Bool {
-        get { ownIndexing.load(ordering: .relaxed) }
-        set { ownIndexing.store(newValue, ordering: .relaxed) }
+    /// Whether this node is warming up; sent in its pings.
+    public var isWarmingUp: Bool {
+        get { ownWarmingUp.load(ordering: .relaxed) }
+        set { ownWarmingUp.store(newValue, ordering: .relaxed) }
     }
 
-    /// Whether `peer` was building secondary indexes when it sent its newest ping.
-    public func isIndexing(_ peer: NodeID) -> Bool {
+    /// Whether `peer` was warming up when it sent its newest ping.
+    public func isWarmingUp(_ peer: NodeID) -> Bool {
         state.withLock { state in
-            state.position(of: peer).map { state.peers[$0].isIndexing } ?? false
+            state.position(of: peer).map { state.peers[$0].isWarmingUp } ?? false
         }
     }
 
@@ -285,7 +285,7 @@ public final class PairLiveness: Sendable {
         guard var ping = plainPing(to: peer, now: now) else { return nil }
         ping.priority = priority
         ping.isLoading = isLoading
-        ping.isIndexing = isIndexing
+        ping.isWarmingUp = isWarmingUp
         return ping
     }
 
@@ -389,7 +389,7 @@ public final class PairLiveness: Sendable {
             if let known = state.peers[at].boot, ping.boot < known { return nil }
             state.peers[at].priority = ping.priority
             state.peers[at].isLoading = ping.isLoading
-            state.peers[at].isIndexing = ping.isIndexing
+            state.peers[at].isWarmingUp = ping.isWarmingUp
             if state.peers[at].boot != ping.boot {
                 if state.peers[at].boot != nil {
                     // L3 (c): the process that got the promises is dead, and its leases with it.

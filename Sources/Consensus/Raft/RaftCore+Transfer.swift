@@ -4,7 +4,7 @@ public import Bytes
 
 extension RaftCore {
     /// Begins to transfer leadership to `target`, or to the healthy follower that is most caught
-    /// up, preferably one that is not indexing. Until the transfer ends, proposals are refused and no lease holds. It ends with a new
+    /// up, preferably one that is not warming up. Until the transfer ends, proposals are refused and no lease holds. It ends with a new
     /// leader, or fails after the pair's timeout (`RaftEffects.transferFailed`). Returns whether
     /// it began.
     @discardableResult
@@ -23,7 +23,7 @@ extension RaftCore {
         _ wanted: NodeID?, now: Instant, liveness: PairLiveness
     ) -> NodeID? {
         func rank(_ follower: Progress) -> (Int, LogIndex) {
-            (liveness.isIndexing(follower.id) ? 0 : 1, follower.match)
+            (liveness.isWarmingUp(follower.id) ? 0 : 1, follower.match)
         }
         var best: Progress?
         for follower in progress where follower.linkUp && follower.state != .snapshot {

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 internal import Commands
 internal import RESP
 
@@ -67,22 +67,22 @@ public struct Denial: Equatable, Sendable {
 
 /// One set of permissions: a command is permitted if one selector permits it with all its keys and channels.
 public struct Selector: Sendable {
-    struct KeyPattern: Sendable {
+    public struct KeyPattern: Sendable {
         let text: Word
-        let glob: Glob
-        var reads, writes: Bool
+        public let glob: Glob
+        public var reads, writes: Bool
     }
 
     /// By the ids of the command table.
-    var commands = [Bool](repeating: false, count: CommandTable.all.count)
+    public var commands = [Bool](repeating: false, count: CommandTable.all.count)
     /// Commands that are permitted only with one of these first arguments (`+select|0`), in lower case.
     var firstArguments: [Int: [Word]] = [:]
     /// The rules that led to `commands`. They are stored instead of it, so that `+@read` covers commands of later versions.
-    var commandRules = [Word("-@all".utf8)]
+    public var commandRules = [Word("-@all".utf8)]
     /// The commands that a rule denies by name, and not merely by category.
     var deniedByName: Set<Int> = []
-    var hasAllKeys = false
-    var keys: [KeyPattern] = []
+    public var hasAllKeys = false
+    public var keys: [KeyPattern] = []
     var hasAllChannels: Bool
     var channels: [(text: Word, glob: Glob)] = []
 

@@ -122,8 +122,10 @@ public final class User: Sendable {
     public func denial(of request: Request, _ spec: CommandSpec) -> Denial? {
         guard !isUnrestricted, !spec.flags.contains(.noAuth) else { return nil }
         switch spec.scope {
-        case .node(.sessionHelp), .node(.tenantRights): return nil
-        case .keyed where spec.isEtcd: return tenantDenial(of: request, spec)
+        case .node(.sessionHelp): return nil
+        case _ where spec.traits.contains(.needsNoPermission): return nil
+        case .keyed where spec.hasOwnNamespace:
+            return spec.namespace!.denial(of: request, spec, for: self)
         // They touch no data themselves, and client libraries and the gateway use them without being asked to. So they need
         // no rule that permits them.
         case .node(.openSession), .node(.once), .node(.ask):

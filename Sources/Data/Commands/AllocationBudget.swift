@@ -1,6 +1,6 @@
 public import Bytes
 internal import RESP
-internal import Store
+public import Store
 
 /// Bounds what logged commands allocate beyond their arguments: SETRANGE, SETBIT, COPY, the STORE commands and their like.
 ///
@@ -140,7 +140,7 @@ extension CommandContext {
 
     /// Charges a logged command for bytes that it is about to add to the keys. If they are refused, this writes the error
     /// reply, and the command must end without having changed anything. Handles stay valid.
-    mutating func mayAllocate(_ bytes: Int, replacing replaced: Int = 0) -> Bool {
+    public mutating func mayAllocate(_ bytes: Int, replacing replaced: Int = 0) -> Bool {
         guard bytes > 0, allocation.ceilings != nil else { return true }
         if let error = allocation.admit(bytes, replacing: replaced) {
             refuseAllocation(error)
@@ -151,7 +151,7 @@ extension CommandContext {
     }
 
     /// The same for what consuming a stream adds: pending entries and consumers. `maxmemory` does not stop that.
-    mutating func mayAllocateForConsumer(named name: Span<UInt8>, entries: Int) -> Bool {
+    public mutating func mayAllocateForConsumer(named name: Span<UInt8>, entries: Int) -> Bool {
         guard mode == .apply, allocation.ceilings != nil else { return true }
         // An entry is in the trees by id and by consumer.
         let bytes = name.count + entries * 128
@@ -163,7 +163,9 @@ extension CommandContext {
     /// whether one of them has it on disk, so all charge for its size. `maxmemory` does not stop that.
     ///
     /// - Parameter setsAny: whether the command gives `time` to any field of the hash, in which none expires yet.
-    mutating func mayPin(_ found: Found, until time: Int64?, setsAny: (HashValue) -> Bool) -> Bool {
+    public mutating func mayPin(_ found: Found, until time: Int64?, setsAny: (HashValue) -> Bool)
+        -> Bool
+    {
         guard allocation.ceilings != nil, let time, time > expiryTime,
             case .found(let handle) = found
         else { return true }
@@ -189,7 +191,7 @@ extension CommandContext {
     /// The same for a value that will replace that of a key.
     ///
     /// - Parameter bytes: evaluated only if needed, because it may walk a collection.
-    mutating func mayStore(
+    public mutating func mayStore(
         _ bytes: @autoclosure () -> Int, at key: Span<UInt8>, in database: Int? = nil
     ) -> Bool {
         guard allocation.ceilings != nil else { return true }
@@ -206,19 +208,19 @@ extension CommandContext {
     }
 
     /// The same for a string that will have at least `count` bytes.
-    mutating func mayExtend(_ string: Found, to count: Int) -> Bool {
+    public mutating func mayExtend(_ string: Found, to count: Int) -> Bool {
         guard case .found(let handle) = string else { return mayAllocate(count) }
         return mayAllocate(count - keyspace.string(handle).count)
     }
 
     /// The most temporary memory that a command may take, in bytes. A little is allowed even if the keys must not grow. A
     /// read may take as much as its reply: one that killed its leader would be sent to the next one.
-    var scratchBytesMax: Int {
+    public var scratchBytesMax: Int {
         mode == .apply ? max(allocation.available, 4 << 20) : max(reply.bytesLeft, 16 << 20)
     }
 
     /// The most bytes of a value that may be serialized as a whole. A read's payload is copied several times on its way out.
-    var wholeValueBytesMax: Int {
+    public var wholeValueBytesMax: Int {
         mode == .apply ? scratchBytesMax : max(reply.bytesLeft / 4, 16 << 20)
     }
 
@@ -229,19 +231,19 @@ extension CommandContext {
 }
 
 /// Bounds a collection that is built before its size is known, such as the union of sets.
-struct ResultMeter {
+public struct ResultMeter {
     private let bytesMax: Int
     /// The logical bytes of the members so far.
     private(set) var bytes = 0
 
-    init(_ context: borrowing CommandContext) { bytesMax = context.scratchBytesMax }
+    public init(_ context: borrowing CommandContext) { bytesMax = context.scratchBytesMax }
 
-    var isExceeded: Bool { bytes > bytesMax }
+    public var isExceeded: Bool { bytes > bytesMax }
 
     /// Counts a new member. Returns false if building must stop.
     ///
     /// - Parameter trees: how many trees hold it: two in a sorted set.
-    mutating func add(_ member: Span<UInt8>, trees: Int = 1) -> Bool {
+    public mutating func add(_ member: Span<UInt8>, trees: Int = 1) -> Bool {
         bytes += trees * (member.count + Keyspace.elementOverheadBytes)
         return !isExceeded
     }
@@ -249,25 +251,9 @@ struct ResultMeter {
 
 extension CommandContext {
     /// Whether a result was built completely. If not, this writes the error reply.
-    mutating func isComplete(_ meter: ResultMeter) -> Bool {
+    public mutating func isComplete(_ meter: ResultMeter) -> Bool {
         guard meter.isExceeded else { return mayLookAt(meter.bytes / 64) }
         refuseAllocation()
         return false
     }
-}
-
-extension CommandSpec {
-    /// Whether the command charges `AllocationBudget` for what it stores, and so can be refused at apply.
-    public var isCharged: Bool { Self.charged[id] }
-
-    private static let charged = CommandTable.all.map { chargedNames.contains($0.name.description) }
-    private static let chargedNames: Set = [
-        "bf.reserve", "bf.add", "bf.madd", "bf.insert", "bf.loadchunk",
-        "json.set", "json.mset", "json.merge", "json.strappend", "json.arrappend", "json.arrinsert",
-        "json.numincrby", "json.nummultby", "json.numpowby",
-        "setrange", "setbit", "bitfield", "bitop", "pfmerge", "copy", "restore", "sort",
-        "sinterstore", "sunionstore", "sdiffstore", "zinterstore", "zunionstore", "zdiffstore",
-        "zrangestore", "georadius", "georadiusbymember", "geosearchstore", "xreadgroup", "xclaim",
-        "xautoclaim", "xnack", "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hgetex", "hsetex",
-    ]
 }

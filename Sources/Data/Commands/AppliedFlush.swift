@@ -15,7 +15,7 @@ public struct AppliedFlush: Equatable, Sendable {
 
 extension CommandContext {
     /// Call before the keys of a database, or of all, are removed.
-    mutating func noteFlush(of database: Int?) {
+    public mutating func noteFlush(of database: Int?) {
         guard !keyspace.isSpeculating else { return }
         var keys = 0
         for number in 0..<Keyspace.databaseCount where number == database ?? number {

@@ -19,7 +19,9 @@ extension CommandSpec {
     /// Whether the command is likely to need the values of its keys. A wrong guess costs a needless or a blocking load.
     func readsValues(_ request: Request) -> Bool {
         guard id == Self.setID else { return Self.readsValuesByID[id] }
-        for at in 3..<request.count where Strings.readsOldValue(request, option: at) { return true }
+        for at in 3..<request.count where VariableKeyFlags.readsOldValue(request, option: at) {
+            return true
+        }
         return false
     }
 }
@@ -29,12 +31,9 @@ extension CommandContext {
     /// for now. Keys that only turn up during execution, in SORT's patterns or in a script, are not covered.
     public func requestValues(of request: Request, _ spec: CommandSpec, in database: Int) -> Int {
         guard keyspace.mayHaveColdValues else { return 0 }
-        // A query finds out only as it runs which values it needs.
-        if spec.id == Indexes.queryID { return 0 }
-        if case .everyGroup(.feed) = spec.scope, !spec.isWrite {
-            return Feed.requestValues(of: request, self, in: database)
+        if spec.traits.contains(.loadsOwnValues) {
+            return spec.feature.requestValues(of: request, self, in: database)
         }
-        if spec.isEtcd { return Etcd.requestValues(of: request, self) }
         guard spec.readsValues(request) else { return 0 }
         var bytes = 0
         spec.keys.forEachKey(of: request) {

@@ -1,6 +1,5 @@
 public import Bytes
 public import RESP
-public import Search
 public import Store
 
 /// What command handlers work on: the keys of one replica, the reply, and the context of one
@@ -55,8 +54,8 @@ public struct CommandContext: ~Copyable {
     var keepsDeadKeys = false
     /// The command comes from redis.call.
     public var isInScript = false
-    /// Only for `.apply`. Whoever allows patterns resets this after the command.
-    public var patternUse = PatternUse.refused
+    /// Only for `.apply`. Whoever allows them resets this after the command.
+    public var nondeterministicReads = NondeterministicReads.refused
     /// For PUBLISH in scripts. Only set while a leader runs them.
     public var countReceivers: ReceiverCount?
     /// A script was killed, and SCRIPT KILL has not replied yet.
@@ -81,15 +80,29 @@ public struct CommandContext: ~Copyable {
     public var entry: UInt64 = 0
     /// Elements that the logged command or its whole transaction has examined; see `mayLookAt`.
     public var lookedAt = 0
-    /// The secondary indexes; nil while there are none. No logged command may look at them.
-    public var indexer: Indexer?
-    /// Created by the first JSON command.
-    var jsonWorkspace: JSONWorkspace?
+    /// Nil while no part needs any. No logged command may look at it.
+    public var derivedState: (any DerivedState)?
+    /// Buffers that a feature's commands reuse. Another feature may replace them between two transactions.
+    public var workspace: AnyObject?
     private let addressOnly = AddressOnly()
 
     public init(keyspace: consuming Keyspace) {
         self.keyspace = keyspace
         self.keyspace.register(.standard)
+    }
+
+    /// Returns `derivedState`, which is created as soon as a part needs it.
+    public mutating func derivedStateIfNeeded() -> (any DerivedState)? {
+        if derivedState == nil { derivedState = keyspace.makeDerivedState() }
+        return derivedState
+    }
+
+    /// Detaches `derivedState` from the keyspace.
+    @discardableResult
+    public mutating func takeDerivedState() -> (any DerivedState)? {
+        keyspace.changedKeys = nil
+        keyspace.derivedBytes = 0
+        return derivedState.take()
     }
 
     /// The log time that a command sees, in milliseconds.
@@ -101,7 +114,7 @@ public struct CommandContext: ~Copyable {
     }
 
     /// A key or field that is given an expiry up to this time is removed at once.
-    var expiryTime: Int64 { keyspace.limits.expiry == .suspended ? 0 : now }
+    public var expiryTime: Int64 { keyspace.limits.expiry == .suspended ? 0 : now }
 
     /// The number of elements that a logged command and its whole transaction may examine: some
     /// seconds of work, during which no replica does anything else.
@@ -112,7 +125,7 @@ public struct CommandContext: ~Copyable {
     ///
     /// Elements written to the reply need not be counted, because the reply has its own limit.
     /// Outside the log there is no bound, as in Redis.
-    mutating func mayLookAt(_ count: Int) -> Bool {
+    public mutating func mayLookAt(_ count: Int) -> Bool {
         guard mode == .apply else { return true }
         lookedAt += count
         guard lookedAt > Self.lookedAtMax else { return true }
@@ -122,7 +135,7 @@ public struct CommandContext: ~Copyable {
     }
 
     /// The same for `bytes` of strings. 64 of them take at most as long as an element.
-    mutating func mayLookAt(bytes: Int) -> Bool { mayLookAt(bytes / 64 + 1) }
+    public mutating func mayLookAt(bytes: Int) -> Bool { mayLookAt(bytes / 64 + 1) }
 
     /// The key's handle if the key is alive. Counts as a use of the key; see `peek`.
     public mutating func find(_ key: Span<UInt8>) -> KeyHandle? {
@@ -158,7 +171,7 @@ public struct CommandContext: ~Copyable {
     }
 
     /// The seconds since the key was last used, as far as this replica knows.
-    mutating func idleSeconds(_ handle: KeyHandle) -> Int64 {
+    public mutating func idleSeconds(_ handle: KeyHandle) -> Int64 {
         guard mode == .read else { return 0 }
         let start = usesKnownSince ?? now
         usesKnownSince = start
@@ -192,7 +205,7 @@ public struct CommandContext: ~Copyable {
     /// is set then.
     ///
     /// O(segments of a table), unless many keys in a row are dead.
-    mutating func randomKey() -> KeyHandle? {
+    public mutating func randomKey() -> KeyHandle? {
         let count = keyspace.keyCount(database)
         guard count > 0 else { return nil }
         // Redis, too, limits its random attempts.
@@ -225,7 +238,7 @@ public struct CommandContext: ~Copyable {
 
     /// Writes an error reply and returns nil, for parsers and lookups whose nil ends the command.
     @inline(__always)
-    mutating func refuse<Value>(_ error: StaticString) -> Value? {
+    public mutating func refuse<Value>(_ error: StaticString) -> Value? {
         reply.error(error)
         return nil
     }
@@ -238,7 +251,7 @@ public enum Found {
     /// The key holds another type; the error reply is written.
     case refused
 
-    var handle: KeyHandle? { if case .found(let handle) = self { handle } else { nil } }
+    public var handle: KeyHandle? { if case .found(let handle) = self { handle } else { nil } }
 }
 
 /// What the engine must do after a command has run.
@@ -276,5 +289,40 @@ public enum ErrorText {
     public static var overflow: StaticString { "ERR increment or decrement would overflow" }
     public static var stringTooLong: StaticString {
         "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+    }
+}
+
+extension CommandContext {
+    /// Parses an integer argument. Writes the error reply and returns nil if it is not an integer.
+    public mutating func integer(_ request: borrowing Request, _ position: Int) -> Int64? {
+        if let number = request.integer(at: position) { return number }
+        return refuse(ErrorText.notAnInteger)
+    }
+}
+
+/// How far the replicas of a group are, as its leader knows.
+public struct ReplicaPositions: Sendable {
+    public let committed: UInt64
+    /// What the leader has on disk, and what each of the other replicas has.
+    public let own: UInt64
+    public let followers: [UInt64]
+
+    public init(committed: UInt64, own: UInt64, followers: [UInt64]) {
+        self.own = own
+        self.committed = committed
+        self.followers = followers
+    }
+}
+
+extension Keyspace {
+    /// Redis's default for proto-max-bulk-len. It is a constant because it affects what commands do
+    /// when applied, which must be equal on all nodes.
+    public static let stringBytesMax = 512 << 20
+}
+
+extension CommandContext {
+    /// Writes the arity error of a command that checks the number of its arguments itself.
+    public mutating func wrongArity(_ name: StaticString) {
+        CommandTable.writeWrongArity(name, to: &reply)
     }
 }

@@ -17,6 +17,7 @@ public struct CommandSpec: Sendable {
     public let flags: CommandFlags
     public private(set) var categories: CommandCategories
     public let tips: CommandTips
+    public private(set) var traits: CommandTraits = []
     public let scope: CommandScope
     /// The positions of the keys: at most two ranges.
     public let keys: KeySpecs
@@ -56,23 +57,33 @@ public struct CommandSpec: Sendable {
     }
 
     /// A command that exists only through its subcommands.
-    static func container(_ name: StaticString) -> CommandSpec {
+    public static func container(_ name: StaticString) -> CommandSpec {
         CommandSpec(name, arity: -2, [], scope: .container)
     }
 
     /// A HELP subcommand that the client's node serves.
-    static func help(
+    public static func help(
         _ name: StaticString, _ command: NodeCommand, _ categories: CommandCategories = []
     ) -> CommandSpec {
         CommandSpec(name, arity: 2, [.loading, .stale], categories, scope: .node(command))
     }
 
     /// The same command outside these categories, even if its flags imply them.
-    func excluded(from categories: CommandCategories) -> CommandSpec {
+    public func excluded(from categories: CommandCategories) -> CommandSpec {
         var spec = self
         spec.categories.subtract(categories)
         return spec
     }
+
+    /// The same command with these traits.
+    public func with(_ added: CommandTraits) -> CommandSpec {
+        var spec = self
+        spec.traits.formUnion(added)
+        return spec
+    }
+
+    /// See `CommandTraits.ownNamespace`.
+    public var hasOwnNamespace: Bool { traits.contains(.ownNamespace) }
 
     /// The position of the first key; 0 if there is none or it depends on the arguments.
     public var firstKey: Int { keys.legacyRange.first }

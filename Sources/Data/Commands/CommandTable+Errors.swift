@@ -22,7 +22,7 @@ extension CommandTable {
     }
 
     /// `ERR wrong number of arguments for 'name' command`.
-    static func writeWrongArity(_ name: StaticString, to reply: inout ReplyWriter) {
+    public static func writeWrongArity(_ name: StaticString, to reply: inout ReplyWriter) {
         reply.error("ERR wrong number of arguments for '", CommandName.bytes(name), "' command")
     }
 

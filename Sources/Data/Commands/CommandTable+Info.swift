@@ -55,14 +55,14 @@ extension CommandTable {
         of keys: KeySpec, in spec: CommandSpec, _ request: borrowing Request, from start: Int
     ) -> KeyFlags {
         var flags = keys.flags
-        if flags.contains(.variableFlags), spec.id == bitfieldID {
+        if flags.contains(.variableFlags), spec.categories.contains(.bitmap) {
             flags =
-                Bitmaps.isRead(request.dropFirst(start))
+                VariableKeyFlags.isRead(bitfield: request.dropFirst(start))
                 ? [.ro, .access] : [.rw, .access, .update]
         } else if flags.contains(.variableFlags) {
             var reads = false
             for position in start + 3..<max(start + 3, request.count)
-            where Strings.readsOldValue(request, option: position) {
+            where VariableKeyFlags.readsOldValue(request, option: position) {
                 reads = true
             }
             flags = reads ? [.rw, .access, .update] : [.ow, .update]
@@ -70,7 +70,7 @@ extension CommandTable {
         return flags
     }
 
-    static func writeFlags(
+    public static func writeFlags(
         _ bits: UInt32, _ names: [StaticString], to reply: inout ReplyWriter
     ) {
         reply.set(bits.nonzeroBitCount)

@@ -1,10 +1,6 @@
-internal import Bloom
 internal import Bytes
-internal import Documents
 public import RESP
-internal import Search
 internal import Store
-internal import Tenants
 
 /// All commands, and the lookup of a request's command.
 ///
@@ -13,17 +9,7 @@ internal import Tenants
 /// `NodeCommand` instead of a handler: the compiler then asks the engine for its reply.
 public enum CommandTable {
     /// All commands and subcommands; each container comes right before its subcommands.
-    public static let all: [CommandSpec] = build(families.flatMap { $0 })
-
-    private static let families: [[CommandSpec]] = [
-        Strings.commands, Keys.commands, Expiry.commands, WholeKeyspace.commands,
-        Lists.commands, Hashes.commands, FieldExpiry.commands, Sets.commands, SortedSets.commands,
-        Sorting.commands, Wait.commands, JSONCommands.commands,
-        Bitmaps.commands, HyperLogLogs.commands, Geo.commands, Connection.commands,
-        ClusterMode.commands, Memory.commands, Once.commands, Watch.commands, Blocking.commands,
-        Streams.commands, PubSub.commands, Readiness.commands, Sentinel.commands, Scripts.commands,
-        Operations.commands, Feed.commands, Etcd.commands, BloomFilters.commands, Indexes.commands,
-    ]
+    public static let all: [CommandSpec] = build(features.flatMap { $0.commands })
 
     /// The number of commands without subcommands, as of a cluster version.
     public static func count(version: UInt32) -> Int {
@@ -81,6 +67,17 @@ public enum CommandTable {
 
     private static let index = CommandIndex(all)
 
+    /// Whether these arguments, in the encoding of the log, are those of a command with `CommandTraits.query`.
+    public static func isQuery(encoded arguments: Span<UInt8>) -> Bool {
+        // The count and the length take one byte each.
+        guard arguments.count > 2 else { return false }
+        let name = arguments.extracting(droppingFirst: 2).extracting(first: Int(arguments[1]))
+        for query in queryNames where CommandName.equals(query, name) { return true }
+        return false
+    }
+
+    private static let queryNames = all.filter { $0.traits.contains(.query) }.map(\.name)
+
     static func isSubcommand(_ spec: CommandSpec) -> Bool { CommandName.hasBar(spec.name) }
 
     private static func build(_ rows: [CommandSpec]) -> [CommandSpec] {
@@ -113,15 +110,6 @@ public enum CommandTable {
     }
 }
 
-extension Extensions {
-    /// The value types and parts that the command families need.
-    static var standard: Extensions {
-        Extensions(
-            valueTypes: [StoredJSON.self, BloomValue.storedType],
-            parts: [TenantTable(), IndexCatalog()])
-    }
-}
-
 /// An open-addressing index over the names, so that a lookup is one hash and about one comparison.
 struct CommandIndex: Sendable {
     private static let size = 2048
@@ -149,7 +137,7 @@ struct CommandIndex: Sendable {
 }
 
 /// Compares names without regard to the case of ASCII letters, and without creating strings.
-enum CommandName {
+public enum CommandName {
     /// FNV-1a over the lower-case bytes.
     static func hash(_ name: Span<UInt8>) -> Int {
         var hash: UInt32 = 0x811c_9dc5
@@ -180,10 +168,17 @@ enum CommandName {
 
     /// Literals live as long as the process.
     @_lifetime(immortal)
-    static func bytes(_ literal: StaticString) -> Span<UInt8> {
+    public static func bytes(_ literal: StaticString) -> Span<UInt8> {
         let buffer = unsafe UnsafeBufferPointer(
             start: literal.utf8Start, count: literal.utf8CodeUnitCount)
         let span = unsafe Span(_unsafeElements: buffer)
         return unsafe _overrideLifetime(span, copying: ())
     }
+}
+
+extension CommandTable {
+    /// The index of SKEIN.ONCE in the table.
+    public static let onceID = all.first { $0.name.description == "skein.once" }!.id
+    /// The position of the wrapped command among the arguments of SKEIN.ONCE.
+    public static let onceCommandStart = 3
 }

@@ -28,7 +28,7 @@ public struct KeyFlags: OptionSet, Sendable {
 
 /// A range of keys among a command's arguments.
 public struct KeySpec: Sendable {
-    enum Search: UInt8, Sendable {
+    public enum Search: UInt8, Sendable {
         /// From `begin` to `last`, which counts from `begin`, or from the end if it is negative.
         case range
         /// The argument at `begin` is the number of keys that follow it.
@@ -90,26 +90,29 @@ public struct KeySpec: Sendable {
     }
 
     /// The keys of SET, GETEX, BITFIELD and PFCOUNT, with notes.
-    static let ofSet = KeySpec(
+    public static let ofSet = KeySpec(
         [.rw, .access, .update, .variableFlags], .range, 1, last: 0, step: 1, notes: 1)
-    static let ofGetex = KeySpec([.rw, .access, .update], .range, 1, last: 0, step: 1, notes: 2)
-    static let ofBitfield = KeySpec(
+    public static let ofGetex = KeySpec(
+        [.rw, .access, .update], .range, 1, last: 0, step: 1, notes: 2)
+    public static let ofBitfield = KeySpec(
         [.rw, .access, .update, .variableFlags], .range, 1, last: 0, step: 1, notes: 3)
-    static let ofPfcount = KeySpec([.rw, .access], .range, 1, last: -1, step: 1, notes: 4)
+    public static let ofPfcount = KeySpec([.rw, .access], .range, 1, last: -1, step: 1, notes: 4)
 
-    static let ofXadd = KeySpec([.rw, .update], .range, 1, last: 0, step: 1, notes: 9)
+    public static let ofXadd = KeySpec([.rw, .update], .range, 1, last: 0, step: 1, notes: 9)
 
     /// The keys of XREAD and XREADGROUP, whose option STREAMS is at position `begin` or later.
-    static func streams(from begin: Int8) -> KeySpec {
+    public static func streams(from begin: Int8) -> KeySpec {
         KeySpec([.ro, .access], .streams, begin, last: -1, step: 1, notes: 0)
     }
 
     /// The keys of SORT besides the one that it sorts.
-    static let ofSortPatterns = KeySpec([.ro, .access], .derived, 1, last: 0, step: 1, notes: 7)
-    static let ofSortStore = KeySpec([.ow, .update], .sortStore, 1, last: 0, step: 1, notes: 8)
+    public static let ofSortPatterns = KeySpec(
+        [.ro, .access], .derived, 1, last: 0, step: 1, notes: 7)
+    public static let ofSortStore = KeySpec(
+        [.ow, .update], .sortStore, 1, last: 0, step: 1, notes: 8)
 
     /// The keys of EVAL and FCALL, and of their variants that only read. EVALSHA has no notes.
-    static func ofScript(reads: Bool, hasNotes: Bool) -> KeySpec {
+    public static func ofScript(reads: Bool, hasNotes: Bool) -> KeySpec {
         KeySpec(
             reads ? [.ro, .access] : [.rw, .access, .update], .counted, 2, last: 0, step: 1,
             notes: hasNotes ? (reads ? 6 : 5) : 0)
@@ -139,18 +142,18 @@ public struct KeySpec: Sendable {
         KeySpec(flags, .counted, begin, last: 0, step: step, notes: 0)
     }
 
-    static let ofMigrate = KeySpec(
+    public static let ofMigrate = KeySpec(
         [.rw, .access, .delete, .incomplete], .migrated, 3, last: 0, step: 1, notes: 0)
 
     /// The key after the option STORE or STOREDIST, which is at position `begin` or later.
-    static func option(_ search: Search, from begin: Int8) -> KeySpec {
+    public static func option(_ search: Search, from begin: Int8) -> KeySpec {
         KeySpec([.ow, .update], search, begin, last: 0, step: 1, notes: 0)
     }
 }
 
 /// The ranges of keys of a command.
 public struct KeySpecs: Sendable {
-    let first: KeySpec?
+    public let first: KeySpec?
     let second: KeySpec?
     private(set) var third: KeySpec?
 
@@ -158,13 +161,13 @@ public struct KeySpecs: Sendable {
 
     /// Most commands have one key, their first argument. These say what they do with the user data
     /// in it; `inspect` returns only facts about the data, such as a length.
-    static let inspect = one(.at(1, .ro))
-    static let read = one(.at(1, [.ro, .access]))
-    static let insert = one(.at(1, [.rw, .insert]))
-    static let update = one(.at(1, [.rw, .update]))
-    static let delete = one(.at(1, [.rw, .delete]))
-    static let readAndUpdate = one(.at(1, [.rw, .access, .update]))
-    static let readAndDelete = one(.at(1, [.rw, .access, .delete]))
+    public static let inspect = one(.at(1, .ro))
+    public static let read = one(.at(1, [.ro, .access]))
+    public static let insert = one(.at(1, [.rw, .insert]))
+    public static let update = one(.at(1, [.rw, .update]))
+    public static let delete = one(.at(1, [.rw, .delete]))
+    public static let readAndUpdate = one(.at(1, [.rw, .access, .update]))
+    public static let readAndDelete = one(.at(1, [.rw, .access, .delete]))
 
     public static func one(_ spec: KeySpec) -> KeySpecs { KeySpecs(first: spec, second: nil) }
 
@@ -172,12 +175,12 @@ public struct KeySpecs: Sendable {
         KeySpecs(first: first, second: second)
     }
 
-    static func three(_ first: KeySpec, _ second: KeySpec, _ third: KeySpec) -> KeySpecs {
+    public static func three(_ first: KeySpec, _ second: KeySpec, _ third: KeySpec) -> KeySpecs {
         KeySpecs(first: first, second: second, third: third)
     }
 
     /// The keys of GEORADIUS, whose options begin at position `options`.
-    static func geoRadius(options: Int8) -> KeySpecs {
+    public static func geoRadius(options: Int8) -> KeySpecs {
         KeySpecs(
             first: .at(1, [.ro, .access]), second: .option(.store, from: options),
             third: .option(.storedist, from: options))

@@ -25,8 +25,6 @@ public enum NodeCommand: Sendable {
     case status, scopes, metrics, events, hotKeys, largestKeys
     /// SKEIN.ASK, SKEIN.TAG and SKEIN.CHANGES.
     case ask, tag, changes
-    /// SKEIN.ETCD RIGHTS and LIST.
-    case tenantRights, tenants
     case snapshot(SnapshotRequest)
     case snapshotHelp
     case subscribe(TopicKind), unsubscribe(TopicKind)
@@ -44,16 +42,11 @@ public enum NodeCommand: Sendable {
     case keyProfile(ProfileCommand)
     case latency(LatencyCommand)
     case module(ModuleCommand)
-    case search(SearchCommand)
+    /// The `NodeService` of the command's feature executes it, and defines the number.
+    case feature(UInt8)
     case save, rewriteLog, shutdown, failover, lolwut, migrate
     /// SYNC and PSYNC, REPLCONF, and REPLICAOF.
     case sync, configureReplica, replicaOf
-
-    /// The `FT.*` commands.
-    public enum SearchCommand: Sendable {
-        case create, alter, drop, addAlias, updateAlias, deleteAlias
-        case list, info, search, aggregate, readCursor, deleteCursor
-    }
 
     public enum LogCommand: Sendable { case get, length, reset, help }
 
@@ -84,7 +77,7 @@ public enum NodeCommand: Sendable {
     public var mayWait: Bool {
         switch self {
         case .auth, .hello, .config(.set), .config(.rewrite), .debug, .cluster(.slotStatistics),
-            .client(.tracking), .search:
+            .client(.tracking), .feature:
             true
         case .access(let command): [.setUser, .deleteUsers, .load, .save].contains(command)
         default: false
@@ -97,7 +90,7 @@ public enum NodeCommand: Sendable {
         case .snapshot, .meet, .forget, .transfer, .split, .merge, .drain, .config(.set),
             .config(.rewrite), .archive,
             .sync, .migrate, .failover, .changes, .largestKeys, .hotKeys, .keyProfile(.get),
-            .tenantRights, .tenants, .search:
+            .feature:
             true
         default: false
         }

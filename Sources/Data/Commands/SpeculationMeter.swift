@@ -51,7 +51,9 @@ extension CommandContext {
     /// the error reply, and the command must end without having changed anything. Handles stay valid.
     ///
     /// - Parameter elements: evaluated only during speculative execution.
-    mutating func mayChange(_ elements: @autoclosure () -> Int, ofKey key: Span<UInt8>) -> Bool {
+    public mutating func mayChange(_ elements: @autoclosure () -> Int, ofKey key: Span<UInt8>)
+        -> Bool
+    {
         guard keyspace.isSpeculating, allocation.available < .max else { return true }
         var bytes = elements() * SpeculationMeter.bytesPerElement
         if allocation.speculation.copiedBytes + bytes > copyAllowance / 2 {

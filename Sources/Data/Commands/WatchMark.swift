@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 public import RESP
 internal import Store
 
@@ -45,7 +45,7 @@ public struct WatchMark: Equatable, Sendable {
     public static let firstKey = 2
 
     /// Encodes what is logged for a client's WATCH with this mark.
-    func encode(_ request: borrowing Request, into bytes: inout ByteBuffer) {
+    public func encode(_ request: borrowing Request, into bytes: inout ByteBuffer) {
         bytes.append(varint: UInt64(request.count + 1))
         bytes.append(lengthPrefixed: request[0])
         bytes.append(varint: UInt64(Self.encodedBytes))

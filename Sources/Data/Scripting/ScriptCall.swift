@@ -1,7 +1,7 @@
 public import Access
-public import Cluster
 public import Commands
 public import RESP
+public import Slots
 
 /// The circumstances of a run, as the caller knows them.
 public struct ScriptCall {

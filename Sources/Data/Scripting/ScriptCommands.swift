@@ -1,9 +1,9 @@
 internal import Access
 internal import Bytes
 internal import CScripting
-internal import Cluster
 internal import Commands
 internal import RESP
+internal import Slots
 internal import Store
 
 /// Executes what a script gives to redis.call, with the checks and errors of Redis 7.4.
@@ -249,13 +249,13 @@ struct ScriptCommands: ~Copyable {
         context.random = SeededGenerator(seed: seed)
         context.lookedAt = spec.isWrite ? lookedAt : 0
         context.isInScript = true
-        context.patternUse = .allowed
+        context.nondeterministicReads = .allowed
         context.allocation.hasRefused = false
         let outcome = spec.run(&context, request)
         // As with the script's own memory, it must not be left half done.
         if context.allocation.hasRefused { stopReason = AllocationBudget.error.description }
         context.isInScript = false
-        context.patternUse = .refused
+        context.nondeterministicReads = .refused
         cost += Int64(context.lookedAt - (spec.isWrite ? lookedAt : 0))
         if spec.isWrite { lookedAt = context.lookedAt }
         return outcome

@@ -1,5 +1,5 @@
 internal import Bytes
-public import Cluster
+public import Slots
 
 /// The names of the keys in database 0 that have changed, for state that is derived from them.
 ///

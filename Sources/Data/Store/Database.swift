@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Cluster
+internal import Slots
 
 /// One of the 16 databases: a table for each hash slot, and the expiry index.
 ///

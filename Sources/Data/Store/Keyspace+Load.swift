@@ -1,4 +1,4 @@
-internal import Cluster
+internal import Slots
 
 /// Where a keyspace is large and where it is busy, by blocks of slots. Replicas may differ in both.
 extension Keyspace {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Cluster
+internal import Slots
 
 extension Keyspace {
     /// Takes out all keys, like a `split` that leaves nothing. Both keyspaces have the same slots afterwards.

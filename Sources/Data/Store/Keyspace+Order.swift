@@ -1,4 +1,4 @@
-internal import Cluster
+internal import Slots
 
 /// The position of a SCAN: the next slot, and the next hash in it.
 ///

@@ -1,5 +1,5 @@
 internal import Bytes
-public import Cluster
+public import Slots
 
 extension Keyspace {
     /// Takes out the keys of all slots from `slot` on, which must be the first of a block and not the first of this

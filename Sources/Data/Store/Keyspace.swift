@@ -1,5 +1,5 @@
 public import Bytes
-public import Cluster
+public import Slots
 
 /// The data of a replica: 16 databases of keys, and the log time by which keys expire.
 ///

@@ -1,7 +1,7 @@
 public import ArgumentParser
 internal import Dispatch
 internal import Foundation
-internal import JSONValue
+internal import JSONCoding
 public import Logging
 internal import NIOConcurrencyHelpers
 

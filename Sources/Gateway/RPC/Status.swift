@@ -1,4 +1,4 @@
-internal import JSONValue
+internal import JSONCoding
 internal import NIOHTTP1
 
 /// Why a call has failed.

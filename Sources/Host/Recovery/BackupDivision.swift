@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Raft
 internal import Replication
+internal import Slots
 public import Snapshot
 public import Tiering
 

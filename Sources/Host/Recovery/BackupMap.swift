@@ -1,5 +1,6 @@
 internal import Bytes
 public import Cluster
+internal import Slots
 
 /// The cluster map in a backup.
 public struct BackupMap: Sendable {

@@ -2,6 +2,7 @@ internal import Cluster
 internal import NodeCore
 internal import PeerProtocol
 public import Raft
+internal import Slots
 
 /// The cluster map in the directory of a stopped node.
 public struct DirectoryMap {

@@ -1,5 +1,8 @@
 internal import Bytes
-public import Commands
+internal import Commands
+public import RDB
+internal import Replication
+public import Store
 
 /// Turns the snapshots of a backup into one RDB file, as `SnapshotContents` reads them: `skein export`.
 public final class RDBExport {
@@ -32,8 +35,8 @@ public final class RDBExport {
     }
 
     public var totals: RDBTotals { converter.totals }
-    /// The secondary indexes, which the file lacks.
-    public private(set) var indexCount = 0
+    /// Called after each group with its keyspace, which still has the parts that an RDB file cannot hold.
+    public var inspectRest: (borrowing Keyspace) -> Void = { _ in }
 
     /// Call this after the last snapshot.
     public func finish() {
@@ -43,7 +46,7 @@ public final class RDBExport {
 
     /// All groups have the same libraries, so only the first call writes them.
     func write(librariesOf context: borrowing CommandContext) {
-        indexCount = max(indexCount, context.indexCount)
+        inspectRest(context.keyspace)
         guard !hasLibraries else { return }
         hasLibraries = true
         let records = context.libraryRecords

@@ -3,6 +3,7 @@ internal import Cluster
 internal import NodeCore
 internal import Raft
 internal import Replication
+internal import Slots
 public import Snapshot
 public import WAL
 

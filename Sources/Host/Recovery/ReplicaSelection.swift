@@ -1,5 +1,6 @@
 internal import Cluster
 internal import Raft
+internal import Slots
 internal import Snapshot
 
 /// Chooses for each group the directory that `DirectoryMerge` takes it from.

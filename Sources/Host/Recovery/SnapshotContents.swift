@@ -1,10 +1,11 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
+internal import RDB
 public import Raft
 internal import Replication
+internal import Slots
 internal import Store
-internal import Tenants
 
 /// Checks that a snapshot's stream can be loaded, and reports what it contains. It reads the stream
 /// as a node would, but keeps no data.
@@ -23,10 +24,8 @@ public struct SnapshotContents: ~Copyable {
     /// Gets the keys before they are dropped.
     public var export: RDBExport? { didSet { loader.passValues(to: export?.converter) } }
 
-    /// Keys read so far, in all databases and etcd tenants.
-    public var keys: Int {
-        state.context.keyspace[TenantTable.self].all.reduce(loader.keysLoaded) { $0 + $1.keyCount }
-    }
+    /// Keys read so far, in all databases and parts.
+    public var keys: Int { loader.keysLoaded + state.context.keyspace.partsKeyCount }
     /// The last of the group's slots, once all is read; nil for the system group.
     public var lastSlot: UInt16? { state.slots?.last.raw }
     /// The log time of the state, in milliseconds since 1970; 0 if no entry had a time yet.
@@ -57,7 +56,7 @@ public struct SnapshotContents: ~Copyable {
             try loader.load(bytes.extracting(droppingFirst: headBytes), into: &state)
         } catch { throw Failure(description: error.reason) }
         guard state.context.keyspace.memoryBytes > Self.keptBytesMax else { return }
-        state.context.keyspace[TenantTable.self].discardFurtherValues()
+        for part in state.context.keyspace.extensions.parts { part.discardFurtherValues() }
         // The loader checks the order of the keys without the keyspace.
         if let export { state.drainKeys(into: export.converter) } else { state.dropKeys() }
     }

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import CScripting
+internal import DataFiles
 internal import Engine
 internal import UV
 

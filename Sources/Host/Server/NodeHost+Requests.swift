@@ -1,6 +1,8 @@
-internal import Configuration
+internal import DataFiles
+internal import Directives
 internal import Engine
 internal import NodeCore
+internal import Settings
 
 /// The work that commands ask for. That on files blocks the loop for a sync or two, and only administrators can cause it.
 extension NodeHost {

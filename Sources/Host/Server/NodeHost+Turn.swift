@@ -1,5 +1,6 @@
 internal import Bytes
 internal import CSkein
+internal import DataFiles
 internal import Engine
 internal import NodeCore
 internal import Raft

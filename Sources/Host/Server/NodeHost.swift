@@ -1,11 +1,12 @@
 internal import Bytes
-internal import Configuration
 internal import Cryptography
+internal import DataFiles
 internal import Engine
 internal import Glibc
 internal import Logging
 internal import NodeCore
 internal import Raft
+internal import Settings
 public import UV
 internal import WAL
 

@@ -1,26 +1,15 @@
 internal import Bytes
-public import Configuration
-internal import Engine
+public import DataFiles
+public import Engine
 internal import Glibc
 internal import Logging
 internal import NodeCore
 internal import Raft
+public import Settings
 internal import Snapshot
 internal import Tiering
 internal import UV
 internal import WAL
-
-/// Why a node could not start; one line for the operator.
-public struct NodeStartError: Error, Sendable, CustomStringConvertible {
-    public let description: String
-
-    init(_ reason: some CustomStringConvertible) { description = reason.description }
-
-    /// A problem with the contents of the data directory.
-    init(_ reason: some CustomStringConvertible, in directory: String) {
-        description = "dir \(directory): \(reason)"
-    }
-}
 
 /// The directory and ports that a node claims before it reads its log.
 struct NodePlaces {
@@ -35,7 +24,7 @@ struct NodePlaces {
     init(_ configuration: Configuration, on loop: Loop) throws {
         credentials = try Credentials(configuration)
         directory = try DataDirectory(path: configuration.dir)
-        guard !directory.contains(DirectoryRestoration.marker) else {
+        guard !directory.contains(DataDirectory.restoreMarker) else {
             throw NodeStartError(
                 "a restore was interrupted here: run 'skein restore' again, or 'skein recover --into'",
                 in: configuration.dir)
@@ -68,14 +57,15 @@ extension NodeHost {
     ///
     /// - Parameter file: the configuration file's path, for INFO.
     public static func start(
-        _ configuration: Configuration, file: String, sink: LogSink
+        _ configuration: Configuration, file: String, admin: any NodeAdministration.Type,
+        sink: LogSink
     ) throws(NodeStartError) -> NodeHost {
         let log = Logger(sink)
         let configuration = fitToDescriptors(configuration, log)
         let loop: Loop
         do throws(UVError) { loop = try Loop() } catch { throw NodeStartError(error) }
         do {
-            return try start(configuration, file: file, sink: sink, on: loop)
+            return try start(configuration, file: file, admin: admin, sink: sink, on: loop)
         } catch {
             loop.closeAllHandles()
             throw NodeStartError("\(error)")
@@ -83,7 +73,8 @@ extension NodeHost {
     }
 
     private static func start(
-        _ configuration: Configuration, file: String, sink: LogSink, on loop: Loop
+        _ configuration: Configuration, file: String, admin: any NodeAdministration.Type,
+        sink: LogSink, on loop: Loop
     ) throws -> NodeHost {
         let log = Logger(sink)
         var configuration = configuration
@@ -116,7 +107,8 @@ extension NodeHost {
             liveness = PairLiveness(
                 configuration, boot: try Engine.nextBoot(after: recovered), now: now.boot)
             engine = try Engine(
-                configuration: configuration, recovered: recovered, snapshots: snapshots,
+                configuration: configuration, admin: admin, recovered: recovered,
+                snapshots: snapshots,
                 seed: random.next(), machine: MachineBoot.current(), now: now,
                 liveness: liveness, tier: store.map { coldTier($0, configuration, sink, history) })
             engine.restoreHistory(records)

@@ -3,10 +3,13 @@ internal import CScripting
 internal import CSkein
 internal import Cluster
 internal import Commands
-internal import Configuration
+internal import DataFiles
+internal import Directives
+public import Engine
 internal import Glibc
 internal import Logging
 internal import NodeCore
+public import Settings
 internal import UV
 
 /// The command line of `skein-server`.
@@ -15,7 +18,7 @@ public enum ServerCommand {
     private static let failure: Int32 = 1
 
     /// Runs the command with these arguments (without the program name). Returns the exit code.
-    public static func run(_ arguments: [String]) -> Int32 {
+    public static func run(_ arguments: [String], admin: any NodeAdministration.Type) -> Int32 {
         var arguments = arguments
         switch arguments.first {
         case "-h" where arguments.count > 1:
@@ -48,7 +51,7 @@ public enum ServerCommand {
                 _ = try Credentials(configuration)
                 return checked(configuration)
             }
-            return try serve(configuration, file: file)
+            return try serve(configuration, file: file, admin: admin)
         } catch {
             for line in "\(error)".split(separator: "\n") { complain(String(line)) }
             return failure
@@ -64,7 +67,7 @@ public enum ServerCommand {
     }
 
     /// The configuration that the command line selects.
-    static func configuration(
+    public static func configuration(
         _ arguments: [String]
     ) throws -> (Configuration, file: String) {
         let file = arguments.first.flatMap { $0.hasPrefix("--") ? nil : $0 }
@@ -145,7 +148,7 @@ public enum ServerCommand {
     }
 
     /// These directories are created if they are missing, so a URL would go unnoticed.
-    static func checkDirectories(_ configuration: Configuration) throws {
+    public static func checkDirectories(_ configuration: Configuration) throws {
         let paths = [
             ("dir", configuration.dir), ("backup-dir", configuration.gateway.backupDirectory),
         ]
@@ -160,7 +163,9 @@ public enum ServerCommand {
         return 0
     }
 
-    private static func serve(_ configuration: Configuration, file: String) throws -> Int32 {
+    private static func serve(
+        _ configuration: Configuration, file: String, admin: any NodeAdministration.Type
+    ) throws -> Int32 {
         SignalWatcher.ignoreBrokenPipes()
         // libuv uses half of its pool for name lookups: with the default of four threads, one name
         // without a reply would hold up all others. The pool has no other work, and its threads
@@ -186,7 +191,7 @@ public enum ServerCommand {
         for advice in ForeignData.advice(for: configuration.dir) {
             log.warning("redis-data-found \(advice)")
         }
-        let host = try NodeHost.start(configuration, file: file, sink: sink)
+        let host = try NodeHost.start(configuration, file: file, admin: admin, sink: sink)
         try host.watchSignals()
         maskHangup(SIG_UNBLOCK)
         try host.startFrontEnds()

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import DataFiles
 internal import UV
 
 /// Runs the loop while the main thread is stuck in a call that is usually fast.

@@ -1,9 +1,9 @@
 public import Access
 public import Bytes
 public import Commands
-public import Configuration
 public import NodeCore
 public import RESP
+public import Settings
 
 /// Decides who this node's clients are and what they may do, and keeps the record of it. The users themselves are the
 /// cluster's (`AccessState`), and each connection holds its own `Login`.

@@ -2,6 +2,7 @@ public import Bytes
 internal import Commands
 public import NodeCore
 public import PubSub
+internal import RDB
 public import Routing
 
 /// Those on this node who must learn which keys have changed: tracking clients, blocked watchers and replicas of Redis.
@@ -9,8 +10,8 @@ public import Routing
 public struct ChangeConsumers {
     public var tracker: Tracker
     public var watchers = BlockedWatchers()
-    /// They need no `ChangeFollower`, because tenants have a history.
-    public var tenantWaits = TenantWaits()
+    /// They need no `ChangeFollower`.
+    public var deferredReads = DeferredReads()
     public private(set) var exports: [Export] = []
     private var follower = ChangeFollower()
 
@@ -24,7 +25,7 @@ public struct ChangeConsumers {
 
     /// When the next turn is due.
     public var deadline: Instant {
-        exports.reduce(min(follower.deadline, tracker.deadline, tenantWaits.deadline)) {
+        exports.reduce(min(follower.deadline, tracker.deadline, deferredReads.deadline)) {
             min($0, $1.deadline)
         }
     }

@@ -1,12 +1,12 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
-internal import Configuration
 internal import NodeCore
 internal import RESP
 internal import Raft
 internal import Replication
 internal import Routing
+internal import Settings
 
 /// Follows the `DirtyKeyJournal` of every group, while this node has tracking clients, watchers or a replica of Redis.
 ///

@@ -2,6 +2,7 @@ internal import Bytes
 public import Cluster
 public import NodeCore
 internal import Raft
+internal import Slots
 
 /// The slots that this node was master of when cluster clients began their scans.
 ///

@@ -1,12 +1,13 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Peers
 public import RESP
 public import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 
 /// Replies to CLUSTER subcommands, in the formats of redis-server 7.0.
 extension ClusterTopology {

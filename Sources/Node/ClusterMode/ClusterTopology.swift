@@ -1,10 +1,11 @@
 internal import Bytes
-public import Cluster
-internal import Configuration
+internal import Cluster
 public import NodeCore
 public import PeerProtocol
 public import Raft
 internal import Replication
+internal import Settings
+public import Slots
 
 /// The cluster as Redis Cluster would describe it.
 ///

@@ -1,12 +1,13 @@
 internal import Bytes
-public import Cluster
+internal import Cluster
 public import Commands
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import RESP
 public import Raft
 public import Routing
+internal import Settings
+public import Slots
 
 /// Clients of `redirect-port` send each command to the leader of the group that owns its keys. Any other node replies
 /// MOVED instead of forwarding.

@@ -1,8 +1,8 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 internal import Raft
+internal import Settings
 
 /// The cluster as Redis's Sentinels would describe it: one master, and the other nodes as its replicas.
 ///

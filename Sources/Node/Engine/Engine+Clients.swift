@@ -1,9 +1,9 @@
 internal import Access
 public import Bytes
-internal import Clients
 internal import Groups
 public import NodeCore
 internal import Replication
+internal import Sessions
 
 /// The host's interface for clients.
 extension Engine {

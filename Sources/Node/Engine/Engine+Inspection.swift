@@ -1,5 +1,4 @@
 public import Bytes
-internal import Clients
 public import Cluster
 internal import Commands
 internal import Groups
@@ -10,6 +9,8 @@ internal import Peers
 public import Raft
 internal import Replication
 internal import Routing
+internal import Sessions
+internal import Slots
 public import Snapshot
 internal import Store
 

@@ -1,11 +1,15 @@
 internal import Bytes
-internal import Clients
-internal import Commands
-internal import Configuration
+internal import Cluster
+public import CommandTasks
+public import Commands
 internal import Groups
-internal import NodeCore
+internal import Membership
+public import NodeCore
 internal import PubSub
-internal import RESP
+public import RESP
+internal import Raft
+public import Sessions
+internal import Settings
 
 /// Dispatches commands about the connection, the node or all groups to the part that owns them. They are rare, so their
 /// requests are copied, and they may access the whole engine.
@@ -43,7 +47,11 @@ extension Engine {
             return reply(index) { $0.bulk(message.span) }
         case .time:
             let reading = context.now
-            return reply(index) { NodeReplies.time(reading, to: &$0) }
+            return reply(index) {
+                $0.array(2)
+                $0.bulk(decimal: reading.wall / 1000)
+                $0.bulk(decimal: reading.wall % 1000 * 1000 + reading.wallMicroseconds)
+            }
         case .hello: return clients.hello(index, request, &context)
         case .auth: return clients.logIn(index, request, &context)
         case .select:
@@ -63,35 +71,8 @@ extension Engine {
             return clients.executeTransaction(
                 index, once: request.arguments[..<3], &router, groups.replicas, &context)
         case .openSession: return clients.openOnceSession(index, request, spec, &router, &context)
-        case .sessionHelp:
-            return reply(index) {
-                $0.help(["SKEIN.SESSION <subcommand>:", "OPEN [WINDOW <n>]"])
-            }
         case .client(let command): return clients.client(index, command, request, &router, &context)
-        case .command(let command):
-            let replies = CommandReplies(version: context.cluster.clusterVersion)
-            return reply(index) { replies.write(command, request, to: &$0) }
-        case .config(let command): return config(index, command, request)
-        case .access(let command): return access(index, command, request)
         case .strictLogin: return clients.makeLoginStrict(index, &context)
-        case .proxy:
-            switch clients.proxy(index, request, &context) {
-            case .done(let step): return step
-            case .etcdHeartbeat: return etcdHeartbeat(index, request)
-            case .etcdMembers: return etcdMembers(index, of: request.text(3))
-            case .needsTokenKey: return issueFirstToken(index, request)
-            case .askAll(let grant):
-                let words = NodeRequest(words: ["SKEIN.ASK", "ALL"]).arguments + grant.arguments
-                return ask(index, NodeRequest(arguments: words), isGrant: true)
-            }
-        case .memory(let command): return memory(index, command)
-        case .info:
-            let text = InfoReport.text(
-                sections: (1..<request.count).map { request.word($0) }, self,
-                inClusterMode: clients.sessions[index].isInClusterMode)
-            return reply(index) { $0.verbatim(Array(text.utf8).span) }
-        case .debug: return debug(index, request)
-        case .backgroundSave: return backgroundSave(index, request)
         case .monitor: return clients.monitor(index, &context)
         case .subscribe(let kind):
             return clients.changeSubscriptions(
@@ -104,134 +85,64 @@ extension Engine {
         case .pubsub(let command):
             let subscriptions = clients.subscriptions
             return reply(index) { subscriptions.write(command, request, to: &$0) }
-        case .lastSave:
-            let saved = groups.snapshots.lastSaved
-            return reply(index) { $0.integer(saved) }
-        case .nodes:
-            let nodes = ClusterReport.nodeList(self, secure: clients.sessions[index].info.isSecure)
-            return reply(index) { ClusterReport.write(nodes, to: &$0) }
-        case .meet: return meet(index, request)
-        case .forget: return forget(index, request, at: 1)
-        case .transfer: return transfer(index, request)
-        case .groups:
-            let groups = ClusterReport.groupList(self)
-            return reply(index) { ClusterReport.write(groups, to: &$0) }
-        case .split: return split(index, request)
-        case .merge: return merge(index, request)
-        case .drain: return drain(index, request)
-        case .importing: return changeImport(index, request)
-        case .standby: return standby(index, request)
-        case .balance:
-            let plan = ClusterReport.plan(self)
-            return reply(index) { ClusterReport.write(plan, to: &$0) }
-        case .status:
-            let lines = StatusReport.lines(self, secure: clients.sessions[index].info.isSecure)
-            return reply(index) { ClusterReport.write(lines, to: &$0) }
-        case .metrics, .events, .hotKeys, .archive:
-            let bytes = replyAboutSelf(
-                request, user: clients.userName(index), clients.sessions[index].resp)
-            return reply(index) { $0.raw(bytes.span) }
-        case .scopes:
-            return reply(index) { writer in
-                writer.map(Directive.all.count)
-                for directive in Directive.all {
-                    writer.bulk(directive.name)
-                    writer.bulk(
-                        directive.isOfCluster
-                            ? "cluster"
-                            : directive.change == .atRunTime ? "node" : "restart" as StaticString)
-                }
-            }
-        case .ask: return ask(index, request)
         case .tag: invariantFailed("SKEIN.TAG is executed in place")
         case .changes: return clients.listChanges(index, request, &router, &context)
-        case .tenantRights: return clients.tenantRights(index, in: request.arguments[2], &context)
-        case .tenants: return clients.listTenants(index, spec, &router, &context)
         case .largestKeys: return clients.listLargestKeys(index, request, &router, &context)
-        case .health:
-            let health = HealthReport(self)
-            if request.count == 1 { return reply(index) { $0.bulk(health.verdict.rawValue) } }
-            guard request.count == 2, request.word(1) == "withreasons" else {
-                return reply(index, "ERR syntax error")
-            }
-            return reply(index) { writer in
-                writer.array(1 + health.reasons.count)
-                for word in [health.verdict.rawValue] + health.reasons { writer.bulk(word) }
-            }
         case .snapshot(let command): return snapshot(index, command, request, spec)
-        case .snapshotHelp:
-            return reply(index) {
-                $0.help([
-                    "SKEIN.SNAPSHOT <subcommand>:", "SYNC <group>", "TAKE <group> [<index>]",
-                    "READ <group> <index> <term> <offset> <count>", "EXPECT <group> <name>",
-                    "MARK <name>", "MARKED <group> <name>", "CUT",
-                ])
-            }
-        case .role: return role(index)
-        case .sentinel(let command): return sentinel(index, command, request)
-        case .scriptHelp: return reply(index) { $0.help(ScriptHelp.script) }
-        case .functionHelp: return reply(index) { $0.help(ScriptHelp.function) }
-        case .scriptDebug:
-            // There is no debugger, as if nobody were connected to it.
-            return reply(
-                index,
-                ["yes", "sync", "no"].contains(request.word(2))
-                    ? nil : "ERR Use SCRIPT DEBUG YES/SYNC/NO")
-        case .commandLog(let command):
-            clients.settleCommandLog(at: context.now.boot, &context)
-            var writer = ReplyWriter(version: clients.sessions[index].resp)
-            CommandLogReplies.write(command, request, &context.diagnostics.commandLog, to: &writer)
-            return reply(index) { $0.raw(writer.bytes.readable) }
         case .keyProfile(let command): return clients.profileKeys(index, command, request, &context)
-        case .latency(let command):
-            var writer = ReplyWriter(version: clients.sessions[index].resp)
-            CommandLogReplies.write(command, request, &context.diagnostics, to: &writer)
-            return reply(index) { $0.raw(writer.bytes.readable) }
-        case .module(.list): return reply(index) { BuiltInModule.writeAll(to: &$0) }
-        case .module(.change): return reply(index, "ERR Skein cannot load or unload modules")
-        case .module(.help):
-            return reply(index) {
-                $0.help(["MODULE <subcommand>:", "LIST", "    Lists the built-in modules."])
-            }
-        case .search(let command):
-            return clients.search(index, command, request, spec, &router, &context)
-        case .save: return save(index)
-        case .rewriteLog:
-            let hasBegun = groups.saveAll()
-            return reply(index) {
-                $0.simple(
-                    hasBegun
-                        ? "Background append only file rewriting started"
-                        : "Background append only file rewriting scheduled" as StaticString)
-            }
-        case .shutdown: return requestShutdown(index, request)
-        case .failover: return handOverLeaderships(index, request)
-        case .lolwut: return reply(index) { NodeReplies.lolwut(request, to: &$0) }
+        case .feature(let number):
+            guard
+                let service = clients.services.first(where: { $0.feature == spec.feature })?.service
+            else { invariantFailed("\(spec.name) has no service") }
+            let step = service.execute(number, request, spec, from: clients.caller(index))
+            return take(step, of: service, index)
         case .migrate: return clients.migrate(index, request, &router, &context)
         case .sync: return clients.beginExport(index, request, &context)
         case .configureReplica: return clients.configureReplica(index, request, &context)
-        case .replicaOf:
-            let isNoOne = request.word(1) == "no" && request.word(2) == "one"
-            return reply(
-                index,
-                isNoOne
-                    ? nil
-                    : "ERR A node cannot follow a Redis by itself: run 'skein import redis://HOST:PORT'"
-            )
-        case .cluster(let command): return cluster(index, command, request)
-        // This node never sends anybody elsewhere for one command only.
-        case .asking:
-            return reply(index, clients.sessions[index].isInClusterMode ? nil : Self.noClusterMode)
+        case .sessionHelp, .command, .config, .access, .memory, .info, .debug, .backgroundSave,
+            .lastSave, .nodes, .meet, .forget, .transfer, .groups, .split, .merge, .drain,
+            .importing, .standby, .balance, .status, .metrics, .scopes, .ask, .health,
+            .snapshotHelp, .role, .sentinel, .scriptHelp, .functionHelp, .scriptDebug, .commandLog,
+            .latency, .module, .save, .rewriteLog, .shutdown, .failover, .lolwut, .replicaOf,
+            .cluster, .asking, .proxy, .events, .hotKeys, .archive:
+            return admin.execute(command, request, index, &self)
+        }
+    }
+
+    @_spi(Admin) public mutating func take(
+        _ step: ServiceStep, of service: any NodeService, _ index: Int
+    ) -> NodeCommandStep? {
+        switch step {
+        case .reply(let write): return reply(index, write)
+        case .task(let make): return clients.run(index, make, of: service, &router, &context)
+        case .askAll(let question, let write):
+            _ = clients.takeRefusal(index)
+            let session = clients.sessions[index].id
+            let request = NodeRequest(words: ["SKEIN.ASK", "ALL"] + question)
+            if !inquiries.hasBegun(request, of: session) {
+                let own = admin.reply(
+                    toInquiry: NodeRequest(words: question), user: [], .two, &self)
+                let nodes = membership.map?.members.map { NodeID($0.id) } ?? []
+                inquiries.begin(
+                    request, of: session, user: [], version: .two, to: nodes, own: own, &peers,
+                    context)
+            }
+            guard let replies = inquiries.finish(of: session, now: context.now.boot) else {
+                return clients.retryLater(index, context)
+            }
+            return reply(index) { write(replies, &$0) }
         }
     }
 
     /// Sends the reply that `body` writes.
-    mutating func reply(_ index: Int, _ body: (inout ReplyWriter) -> Void) -> NodeCommandStep? {
+    @_spi(Admin) public mutating func reply(_ index: Int, _ body: (inout ReplyWriter) -> Void)
+        -> NodeCommandStep?
+    {
         clients.reply(index, &context, body)
     }
 
     /// Replies with the error, or with `+OK` if there is none.
-    mutating func reply(_ index: Int, _ error: String?) -> NodeCommandStep? {
+    @_spi(Admin) public mutating func reply(_ index: Int, _ error: String?) -> NodeCommandStep? {
         clients.reply(index, error, &context)
     }
 
@@ -284,4 +195,18 @@ extension Engine {
         }
         return true
     }
+}
+
+/// Executes the rare commands that concern the whole node. Its implementation is `AdminCommands`, the only code outside this target
+/// that may use the engine's parts.
+public protocol NodeAdministration: SendableMetatype {
+    /// Executes the current command of the session at `index`. Returns nil if it must be retried later.
+    static func execute(
+        _ command: NodeCommand, _ request: NodeRequest, _ index: Int, _ engine: inout Engine
+    ) -> NodeCommandStep?
+    /// Executes a command that SKEIN.ASK has brought, and returns its reply in RESP.
+    static func reply(
+        toInquiry request: NodeRequest, user: [UInt8], _ version: RESPVersion,
+        _ engine: inout Engine
+    ) -> [UInt8]
 }

@@ -1,5 +1,4 @@
 public import Bytes
-internal import Clients
 internal import Cluster
 internal import Groups
 internal import Membership
@@ -9,6 +8,8 @@ internal import Peers
 public import Raft
 internal import Replication
 internal import Routing
+internal import Sessions
+internal import Settings
 
 /// The host's interface for peers, and the dispatch of their frames to the parts.
 extension Engine {
@@ -117,7 +118,8 @@ extension Engine {
         case .inquiry:
             guard let peer = try peers.sender(over: index, &context) else { return }
             let question = try Inquiries.question(in: frame.body)
-            let reply = replyAboutSelf(question.request, user: question.user, question.version)
+            let reply = admin.reply(
+                toInquiry: question.request, user: question.user, question.version, &self)
             Inquiries.reply(reply, to: question, of: peer, &peers)
         case .inquiryReply:
             guard let peer = try peers.sender(over: index, &context) else { return }
@@ -226,7 +228,7 @@ extension Engine {
 
     /// The random numbers of this process, and of the last process of each peer that has sent it heartbeats. They are not
     /// derived from the data directory, so a copy of the cluster has none of them.
-    var knownProcesses: [UInt64] {
+    @_spi(Admin) public var knownProcesses: [UInt64] {
         let hellos = peers.all.compactMap(\.hello).filter {
             context.liveness.boot(of: NodeID($0.node)) == $0.boot
         }
@@ -243,5 +245,24 @@ extension Engine {
     public var foundingList: String? {
         guard let map = membership.map, map.epoch == 0 else { return nil }
         return map.members.map { "\($0.name)=\($0.host):\($0.peerPort)" }.joined(separator: ",")
+    }
+}
+
+extension Engine {
+    /// Whether the host must open the cluster port, append `join yes` to the configuration file, and call
+    /// `expansionPrepared`.
+    public var wantsToExpand: Bool { membership.firstExpansion == .wanted }
+
+    /// Reports the outcome of the work that `wantsToExpand` requested.
+    ///
+    /// - Parameter problem: why it failed; nil if it succeeded and the change is durable.
+    public mutating func expansionPrepared(problem: String?) {
+        membership.firstExpansion = problem.map { .failed($0) } ?? .notAsked
+        guard problem == nil else { return }
+        context.configuration.join = true
+        context.log(
+            .notice,
+            "configuration-changed file=\(context.diagnostics.host.configurationFile) added=\"join yes\""
+        )
     }
 }

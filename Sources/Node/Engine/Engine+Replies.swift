@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Clients
 internal import Groups
 internal import NodeCore
 internal import PeerProtocol
@@ -7,6 +6,7 @@ internal import Peers
 internal import Raft
 internal import Replication
 internal import Routing
+internal import Sessions
 
 /// Delivers replies to their origins: from this node's replicas to its clients and peers, and from peers to its
 /// clients.

@@ -1,7 +1,5 @@
 public import Bytes
-internal import Clients
 internal import Commands
-internal import Configuration
 internal import Groups
 internal import Membership
 internal import NodeCore
@@ -12,6 +10,8 @@ internal import Raft
 internal import Replication
 internal import Routing
 internal import Scripting
+internal import Sessions
+internal import Settings
 internal import Store
 internal import Tiering
 
@@ -365,7 +365,7 @@ extension Engine {
             context.configuration.maxMemoryClients.bytes(of: processBytes),
             memory.clientBytes(besides: images + context.scriptMemory.usedBytes))
         context.clientMemory.renew(
-            bytesMax: clientBytes - min(clientBytes / 2, clients.searchCursors.bytes),
+            bytesMax: clientBytes - min(clientBytes / 2, clients.serviceBytes),
             peerReplyBytes: peers.longReplyBytes + router.partialReplyBytes)
     }
 

@@ -1,17 +1,17 @@
 internal import Access
 public import Bytes
-internal import Clients
 internal import Cluster
-public import Configuration
 internal import Coordination
-internal import Groups
-internal import Membership
+public import Groups
+public import Membership
 public import NodeCore
 internal import PeerProtocol
-internal import Peers
+public import Peers
 public import Raft
 internal import Replication
-internal import Routing
+public import Routing
+public import Sessions
+public import Settings
 public import Snapshot
 public import Tiering
 public import WAL
@@ -30,16 +30,16 @@ public import WAL
 ///                               ^
 ///                           Membership
 public struct Engine: ~Copyable {
-    var context: NodeContext
-    var peers = Peers()
-    var groups: Groups
-    var membership: Membership
-    var router = Router()
-    var clients: Clients
-    var inquiries = Inquiries()
-    var cuts = Cuts()
-    var etcdWatchers = WatcherCounts()
-    var archive: ArchiveWatch?
+    let admin: any NodeAdministration.Type
+    @_spi(Admin) public var context: NodeContext
+    @_spi(Admin) public var peers = Peers()
+    @_spi(Admin) public var groups: Groups
+    @_spi(Admin) public var membership: Membership
+    @_spi(Admin) public var router = Router()
+    @_spi(Admin) public var clients: Clients
+    @_spi(Admin) public var inquiries = Inquiries()
+    @_spi(Admin) public var cuts = Cuts()
+    @_spi(Admin) public var archive: ArchiveWatch?
     /// Filled by `endTurn`.
     public var outbox = Outbox()
     /// The latest time at which the host must call `tick`.
@@ -62,7 +62,8 @@ public struct Engine: ~Copyable {
     /// - Throws: `StartError` when the directory does not fit this node, its configuration or this
     ///   program's versions.
     public init(
-        configuration: Configuration, recovered: consuming RecoveredLog,
+        configuration: Configuration, admin: any NodeAdministration.Type,
+        recovered: consuming RecoveredLog,
         snapshots: [SnapshotSummary] = [], seed: UInt64, machine: UInt64 = 0, now: ClockReading,
         liveness: PairLiveness, tier: ColdTier? = nil, limits: NodeLimits = NodeLimits(),
         versions: ClosedRange<UInt32>? = nil
@@ -85,6 +86,7 @@ public struct Engine: ~Copyable {
             access: configuration.access)
         groups = Groups(recovered, beginning.history, snapshots: snapshots, context)
         self.membership = membership
+        self.admin = admin
         self.context = context
         nextDeadline = now.boot
         start(beginning.history, wasCut: wasCut, lacksWritten: lacksWritten)

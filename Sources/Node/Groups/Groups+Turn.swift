@@ -1,12 +1,12 @@
 public import Bytes
 public import Commands
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
 internal import Scripting
+internal import Settings
 internal import Store
 internal import Tiering
 internal import WAL
@@ -123,12 +123,12 @@ extension Groups {
         if replicas[group].isRunningScript || !busyNotices.isEmpty {
             tellWhetherBusy(group, &peers, &context)
         }
-        if let done = replicas[group].maintainIndexes(
-            groups: replicas.active.count, mayBuild: !indexBuildAllowance.defers(group),
-            mayGrow: context.capacity.memory.hasSpaceForIndexes)
+        if let done = replicas[group].maintainDerivedState(
+            groups: replicas.active.count, mayBuild: !buildAllowance.defers(group),
+            mayGrow: context.capacity.memory.hasSpaceForDerivedState)
         {
-            indexBuildAllowance.charge(
-                done.buildWork, to: group, hasMore: replicas[group].isBuildingIndexes)
+            buildAllowance.charge(
+                done.buildWork, to: group, hasMore: replicas[group].isBuildingDerivedState)
             if done.hasFreed { freedMemory.purge() }
         }
         replicas[group].endTurn(context.moment)
@@ -315,16 +315,20 @@ extension Groups {
             context.liveness.isLoading = snapshots.isLoading
         }
         // A replica that builds an index is never quiescent.
-        var isIndexing = false
-        for group in replicas.active where replicas[group].isBuildingIndexes { isIndexing = true }
-        if context.liveness.isIndexing != isIndexing { context.liveness.isIndexing = isIndexing }
+        var isWarmingUp = false
+        for group in replicas.active where replicas[group].isBuildingDerivedState {
+            isWarmingUp = true
+        }
+        if context.liveness.isWarmingUp != isWarmingUp {
+            context.liveness.isWarmingUp = isWarmingUp
+        }
     }
 
     /// Hands the host this turn's WAL batch, and the commands for its other threads.
     public mutating func flush(into outbox: inout Outbox, _ context: inout NodeContext) {
         applyAllowance.renew(groups: replicas.active.count)
         queryAllowance.renew()
-        indexBuildAllowance.renew()
+        buildAllowance.renew()
         outbox.batch = wal.seal(now: context.now.boot)
         if let bytes = outbox.batch?.bytes.count, let number = outbox.batch?.number {
             context.diagnostics.commandLog.walWriteBegan(number, now: context.now.boot)

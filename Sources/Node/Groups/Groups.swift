@@ -1,13 +1,13 @@
 public import Bytes
 internal import Cluster
 internal import Commands
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
 internal import RESP
 public import Raft
 public import Replication
+internal import Settings
 public import Snapshot
 internal import Store
 internal import Tiering
@@ -63,7 +63,7 @@ public struct Groups: ~Copyable {
     /// The remaining budget for applying entries in this turn.
     public var applyAllowance: ApplyAllowance
     var queryAllowance = TurnAllowance(milliseconds: 2)
-    var indexBuildAllowance = TurnAllowance(milliseconds: 1)
+    var buildAllowance = TurnAllowance(milliseconds: 1)
     public internal(set) var events: [Event] = []
     var decoder = ArgumentDecoder()
     var scratch = ByteBuffer()

@@ -1,6 +1,8 @@
 internal import Bytes
 internal import Cluster
 internal import PeerProtocol
+internal import Planning
+internal import Slots
 
 /// This node's view of the size and load of every group, plus the cool-downs of recent replica moves.
 struct LoadBoard {

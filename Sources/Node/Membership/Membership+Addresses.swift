@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import Peers
 internal import Raft
+internal import Settings
 
 /// Tells a member from a process that runs on a copy of its data directory.
 ///

@@ -1,11 +1,13 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Peers
+internal import Planning
 internal import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 
 /// Bootstraps a cluster from empty directories. Genesis, the first entry of the system group, holds
 /// what must be the same on all nodes. Each node that applies it creates the data groups.

@@ -1,11 +1,11 @@
 public import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
+internal import Settings
 
 /// Decides which nodes may talk to each other.
 ///

@@ -1,10 +1,10 @@
 public import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Peers
 internal import Raft
+internal import Settings
 
 /// How a node with an empty directory joins an existing cluster.
 ///

@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import Peers
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// A group that this node leads although one of its voters is in a better `leader-region`.
 struct LeaderReturn {
@@ -40,7 +40,7 @@ extension Membership {
             }.map(\.id)
             for node in better where caughtUp.contains(node) {
                 guard let at = peers.index(of: node), let since = peers[at].watch.wellSince,
-                    since + LeaderReturn.delay <= now, !moment.liveness.isIndexing(node),
+                    since + LeaderReturn.delay <= now, !moment.liveness.isWarmingUp(node),
                     control.transferLeadership(in: group, to: node, moment)
                 else { continue }
                 leaderReturns[group]?.attemptAt = now + LeaderReturn.delay

@@ -1,10 +1,11 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 public import Peers
+internal import Planning
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// Gives groups their planned leaders. Every node computes the same plan from the same metrics (`LeaderPlan`),
 /// so no orders are needed. Each node carries out its own transfers, since only
@@ -58,7 +59,7 @@ extension Membership {
     ) -> Bool {
         guard let since = replicas[group].core.leadsSince, let at = peers.index(of: follower.id),
             peers.isCalm(at, since: since, now: moment.now),
-            !moment.liveness.isIndexing(follower.id)
+            !moment.liveness.isWarmingUp(follower.id)
         else { return false }
         let inTransit = replicas[group].core.entriesInTransit(
             to: follower.id, now: moment.now, liveness: moment.liveness)

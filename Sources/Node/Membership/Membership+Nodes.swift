@@ -1,11 +1,11 @@
 internal import Bytes
 public import Cluster
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// The cluster's nodes according to the system group's map: the peers of this node and their
 /// addresses.

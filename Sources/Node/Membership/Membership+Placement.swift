@@ -1,11 +1,12 @@
 public import Bytes
 public import Cluster
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
+public import Planning
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// Replica placement. A move has three steps, and each is taken by a different party when it sees that the step is due:
 ///

@@ -1,11 +1,12 @@
 internal import Bytes
 public import Cluster
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 
 /// Operators' requests to change the cluster. Any node accepts them; the system group's leader logs
 /// them.

@@ -1,10 +1,10 @@
 public import Bytes
 public import Cluster
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
 public import Raft
+internal import Settings
 
 /// The state of the host's work to prepare a single-node cluster for its first additional member.
 public enum FirstExpansion: Equatable {

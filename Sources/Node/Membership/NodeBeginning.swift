@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Cluster
-public import Configuration
 public import NodeCore
 internal import PeerProtocol
 internal import Raft
+public import Settings
 
 /// A node's initial state, read from its WAL records and validated against the configuration before anything starts.
 public struct NodeBeginning {

@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// The cluster's nodes, as this node knows them.
 public struct Roster {

@@ -1,6 +1,6 @@
 public import Access
 public import Bytes
-public import Configuration
+public import Settings
 
 /// The users in force on this node, and how sure it is that they are the cluster's. `Membership` keeps it up to date.
 public struct AccessState {

@@ -7,10 +7,7 @@ public struct BuiltInModule: Sendable {
     /// That of its commands.
     public let category: CommandCategories
 
-    public static let all = [
-        Self(name: "ReJSON", category: .json), Self(name: "bf", category: .bloom),
-        Self(name: "search", category: .search),
-    ]
+    public static let all = CommandTable.features.compactMap { $0.module.map(Self.init) }
     private static let version: Int64 = 80000
 
     /// Its line in INFO.

@@ -1,7 +1,7 @@
 internal import Bytes
-internal import Configuration
 public import Raft
 public import Replication
+internal import Settings
 
 /// Which nodes know of, or have reported, a script that has been running for longer than `busy-reply-threshold`.
 ///

@@ -1,8 +1,10 @@
 internal import Bytes
 public import Cluster
 public import PeerProtocol
+public import Planning
 public import Raft
 public import Replication
+public import Slots
 
 /// The leader of a group, and the term in which it leads.
 public struct Leadership: Equatable {

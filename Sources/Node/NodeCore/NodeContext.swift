@@ -1,11 +1,11 @@
 public import Bytes
 public import Cluster
-public import Configuration
 public import PeerProtocol
 public import RESP
 public import Raft
 public import Replication
 public import Scripting
+public import Settings
 public import Store
 public import Tiering
 

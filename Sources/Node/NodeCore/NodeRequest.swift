@@ -38,12 +38,6 @@ public struct NodeRequest {
 }
 
 extension ReplyWriter {
-    /// Writes the reply to a HELP subcommand.
-    public mutating func help(_ lines: [String]) {
-        array(lines.count)
-        for line in lines { simple(Array(line.utf8).span) }
-    }
-
     /// One entry of a map.
     public mutating func field(_ name: String, _ value: String) {
         bulk(name)

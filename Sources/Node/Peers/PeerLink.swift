@@ -279,6 +279,5 @@ public struct PeerLink: ~Copyable {
             "the open frame is not that of the replies")
         invariant(
             output.openBytes == 0 && pieces.openBytes == 0, "a frame was begun and not finished")
-
     }
 }

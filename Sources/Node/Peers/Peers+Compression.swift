@@ -1,7 +1,7 @@
 public import Bytes
-internal import Configuration
 internal import NodeCore
 public import PeerProtocol
+internal import Settings
 
 /// Compression on the links between regions.
 extension Peers {

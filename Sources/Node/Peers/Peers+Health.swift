@@ -1,8 +1,8 @@
 public import Bytes
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Raft
+internal import Settings
 
 /// What a node records about a peer once a second.
 public struct PeerWatch {

@@ -1,9 +1,9 @@
 internal import Commands
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Raft
 internal import Replication
+internal import Settings
 
 /// Keyspace notifications. A node applies all commands of the groups it replicates, so it generates their events for
 /// its own subscribers. Every other node receives the events that its `notify-keyspace-events` selects from the group's

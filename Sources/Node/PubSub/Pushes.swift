@@ -58,5 +58,4 @@ public struct Pushes: ~Copyable {
         bytes.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
         byteCount = 0
     }
-
 }

@@ -1,11 +1,11 @@
 public import Bytes
-internal import Configuration
 public import DequeModule
 public import NodeCore
 internal import PeerProtocol
 public import RESP
 public import Raft
 public import Replication
+internal import Settings
 
 /// The route from this node (the origin) to one group: the commands that await a reply, and the leader they were sent
 /// to.

@@ -5,6 +5,7 @@ public import NodeCore
 public import RESP
 public import Raft
 public import Replication
+internal import Slots
 
 /// Which group a command goes to.
 extension Router {

@@ -1,10 +1,10 @@
 internal import Bytes
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
+internal import Settings
 
 /// Sends the commands that are queued at this node, their origin, to the leaders of the groups.
 extension Router {

@@ -1,10 +1,11 @@
 public import Bytes
 public import Cluster
-internal import Configuration
 internal import Coordination
 public import NodeCore
 public import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 
 /// Routes the commands of this node's clients to the leaders of their groups, and the replies back. It keeps each
 /// command until its reply arrives, and retransmits it when the leader or the link changes.

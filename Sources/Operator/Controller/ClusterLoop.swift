@@ -1,4 +1,4 @@
-internal import JSONValue
+internal import JSONCoding
 internal import Kubernetes
 internal import Manifests
 internal import NodeControl

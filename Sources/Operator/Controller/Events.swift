@@ -1,4 +1,4 @@
-internal import JSONValue
+internal import JSONCoding
 internal import Kubernetes
 
 /// Decides which of a resource's events are worth a write.

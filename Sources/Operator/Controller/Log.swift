@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import Glibc
-internal import JSONValue
+internal import JSONCoding
 
 /// Writes `TIME event name=value ...` to standard output, unbuffered, so that a crash loses no line.
 public func log(_ event: String, _ fields: KeyValuePairs<String, String> = [:]) {

@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import JSONValue
+internal import JSONCoding
 
 /// Seconds since 1970.
 func currentTime() -> Int { Int(Date().timeIntervalSince1970) }

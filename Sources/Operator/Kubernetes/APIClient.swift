@@ -1,4 +1,4 @@
-public import JSONValue
+public import JSONCoding
 
 /// Calls the Kubernetes API. Every method throws `APIError`, and none retries.
 ///

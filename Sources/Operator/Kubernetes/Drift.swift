@@ -5,7 +5,7 @@
 //
 // 1. An annotation holds a hash of the applied manifest, which shows our own changes.
 // 2. Whoever changes or removes a field takes it out of our entry in `managedFields`.
-public import JSONValue
+public import JSONCoding
 
 extension Object {
     static let hashAnnotation = "skein.dev/applied"

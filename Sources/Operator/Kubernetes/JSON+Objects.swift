@@ -1,4 +1,4 @@
-public import JSONValue
+public import JSONCoding
 
 extension JSON {
     /// Nil for any other type.

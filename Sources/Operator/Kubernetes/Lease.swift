@@ -6,7 +6,7 @@
 // 3. The identity is the pod's. A pod runs its container only once at a time, so a restarted
 //    container need not wait for its predecessor.
 internal import FoundationEssentials
-internal import JSONValue
+internal import JSONCoding
 internal import Synchronization
 
 /// The right to act. Only one task at a time may renew or release it.

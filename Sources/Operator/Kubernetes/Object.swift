@@ -1,4 +1,4 @@
-public import JSONValue
+public import JSONCoding
 
 /// An object as the API server returned it.
 public struct Object: Sendable {

@@ -1,6 +1,6 @@
 internal import AsyncHTTPClient
 internal import FoundationEssentials
-internal import JSONValue
+internal import JSONCoding
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOPosix

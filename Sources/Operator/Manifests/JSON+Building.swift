@@ -1,4 +1,4 @@
-internal import JSONValue
+internal import JSONCoding
 
 extension JSON {
     init(sorting texts: [String: String]) {

@@ -1,4 +1,4 @@
-internal import JSONValue
+internal import JSONCoding
 
 extension JSON {
     /// The lists that are merged, each with the field that identifies an element.

@@ -4,7 +4,7 @@
 //   the pod's annotations  directives that need a restart, so a mistake stops only the first pod that gets it
 //   skein-pod              name, password and topology. It writes these and the annotations to /run/skein/pod.conf
 
-public import JSONValue
+public import JSONCoding
 internal import Reconciliation
 
 extension Manifests {

@@ -1,4 +1,4 @@
-public import JSONValue
+public import JSONCoding
 public import Reconciliation
 
 extension Manifests {

@@ -2,7 +2,7 @@
 // runs inside it. That script comes with the nodes' image, which may be older than the operator: add to the mounts and
 // variables, but do not rename them.
 
-public import JSONValue
+public import JSONCoding
 internal import Reconciliation
 
 extension Manifests {

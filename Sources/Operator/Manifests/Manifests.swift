@@ -1,4 +1,4 @@
-public import JSONValue
+public import JSONCoding
 public import Reconciliation
 
 /// The Kubernetes objects of one SkeinCluster, complete for server-side apply. Equal resources give equal JSON.

@@ -1,4 +1,4 @@
-internal import JSONValue
+internal import JSONCoding
 internal import Reconciliation
 
 /// Why no objects can be made from a resource.

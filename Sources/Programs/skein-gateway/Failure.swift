@@ -1,7 +1,7 @@
 import Administration
 import HTTPTypes
 import Hummingbird
-import JSONValue
+import JSONCoding
 import NIOCore
 import NIOHTTP1
 import Skein

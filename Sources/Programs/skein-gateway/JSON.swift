@@ -1,7 +1,7 @@
 import Foundation
 import HTTPTypes
 import Hummingbird
-import JSONValue
+import JSONCoding
 import NIOCore
 
 extension JSONEncoder {

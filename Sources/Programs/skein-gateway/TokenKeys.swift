@@ -1,7 +1,7 @@
 import ArgumentParser
 import COpenSSL
 import Foundation
-import JSONValue
+import JSONCoding
 
 /// The keys that verify the signatures of tokens, all for one algorithm of RFC 7518 or RFC 8037. OpenSSL does the cryptography.
 ///

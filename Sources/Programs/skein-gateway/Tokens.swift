@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 import GatewayCore
-import JSONValue
+import JSONCoding
 import Logging
 
 /// The options for JSON Web Tokens.

@@ -1,6 +1,6 @@
 import HTTPTypes
 import Hummingbird
-import JSONValue
+import JSONCoding
 import NIOConcurrencyHelpers
 import NIOCore
 import ServiceLifecycle

@@ -1,8 +1,8 @@
 internal import Bytes
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import RESP
+internal import Settings
 
 @testable import Simulator
 

@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import RESP
+internal import Settings
 
 @testable import Simulator
 

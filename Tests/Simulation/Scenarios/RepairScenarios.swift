@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import RESP
+internal import Settings
 
 @testable import Simulator
 

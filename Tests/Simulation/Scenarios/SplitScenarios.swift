@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import RESP
 internal import Raft
+internal import Slots
 internal import Snapshot
 
 @testable import Simulator

@@ -1,7 +1,7 @@
 internal import Bytes
-internal import Configuration
 internal import NodeCore
 internal import RESP
+internal import Settings
 internal import Tiering
 
 @testable import Simulator

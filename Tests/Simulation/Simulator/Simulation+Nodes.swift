@@ -1,9 +1,10 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import Engine
 internal import NodeCore
 internal import Raft
+internal import Settings
+internal import Slots
 internal import Snapshot
 internal import Tiering
 

@@ -1,7 +1,7 @@
 import Bytes
-import Cluster
 import Commands
 import RESP
+import Slots
 import Store
 
 /// A cursor of eight bytes, the length of a chunk in one byte, the chunk, and a filter's header.

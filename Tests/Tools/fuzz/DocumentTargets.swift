@@ -1,7 +1,7 @@
 import Bytes
 import Store
 
-@testable import Documents
+@testable import JSONStore
 
 func fuzzText(_ input: [UInt8]) -> Bool { withParsed(input, checkRoundTrips) }
 

@@ -6,21 +6,18 @@ import pathlib
 import shutil
 import subprocess
 
-from .. import ROOT, SERVER
+from .. import ROOT, SERVER, package
 
 FOLDER = pathlib.Path(ROOT, ".build/fuzz")
 RELEASE = pathlib.Path(SERVER).resolve().parent
-SHIMS = pathlib.Path(ROOT, "Sources/C")
 SANITIZED = ["-O", "-sanitize=fuzzer,address"]
-# In the order of their dependencies. Optimizing Commands would take minutes, and it has no unsafe code for these types.
-COMPILED = {
-    "Documents": ("Sources/Data/Documents", SANITIZED),
-    "Bloom": ("Sources/Data/Bloom", SANITIZED),
-    "Search": ("Sources/Data/Search", ["-Onone", "-sanitize=fuzzer"]),
-    "Commands": ("Sources/Data/Commands", ["-Onone", "-sanitize=fuzzer"]),
-    "FuzzTargets": ("Tests/Tools/fuzz", SANITIZED),
-}
-LINKED = "Tenants Store Tiering Cluster RESP Bytes CSkein CSearch DequeModule HeapModule InternalCollectionsUtilities ContainersPreview".split()
+# Optimizing the commands would take minutes, and they have no unsafe code for these types.
+TRACED = ["-Onone", "-sanitize=fuzzer"]
+# In the order of their dependencies.
+COMPILED = {"RDB": TRACED, "Scripting": TRACED, "Redis": TRACED, "JSONStore": SANITIZED, "JSONFeature": TRACED, "Bloom": SANITIZED,
+            "FuzzTargets": SANITIZED}
+LINKED = """Access Cryptography Commands Store Tiering Slots RESP Bytes CSkein CScripting DequeModule InternalCollectionsUtilities
+    ContainersPreview""".split()
 SWIFT = """swiftc -c -wmo -no-emit-module-separately-wmo -parse-as-library -swift-version 6 -enable-testing -gline-tables-only
     -suppress-warnings -enable-experimental-feature Lifetimes -enable-upcoming-feature InternalImportsByDefault""".split()
 
@@ -43,16 +40,18 @@ def build():
     if not (RELEASE / "Modules").is_dir():
         raise SystemExit("%s is not a build directory: unset SKEIN_SERVER" % RELEASE)
     FOLDER.mkdir(parents=True, exist_ok=True)
+    folders = {name: pathlib.Path(ROOT, target.folder) for name, target in package.targets().items()}
+    folders["FuzzTargets"] = pathlib.Path(__file__).parent
     (FOLDER / "module.modulemap").write_text("".join(
-        'module %s { umbrella "%s" export * }\n' % (name, SHIMS / name / "include") for name in ("CSkein", "CDocuments", "CSearch")))
-    headers = sorted((SHIMS / "CDocuments").rglob("*.h"))
+        'module %s { umbrella "%s" export * }\n' % (name, folders[name] / "include") for name in ("CSkein", "CDocuments", "CScripting")))
+    headers = sorted(folders["CDocuments"].rglob("*.h"))
     objects = [each for name in LINKED for each in sorted((RELEASE / (name + ".build")).rglob("*.o"))]
-    for name, (folder, options) in COMPILED.items():
+    for name, options in COMPILED.items():
         command = [*SWIFT, *options, "-module-name", name, "-emit-module-path", FOLDER / (name + ".swiftmodule"),
-                   "-I", FOLDER, "-I", RELEASE / "Modules"]
-        objects.append(make(name + ".o", command, sorted(pathlib.Path(ROOT, folder).rglob("*.swift")), headers + objects))
+                   "-I", FOLDER, "-I", folders["COpenSSL"], "-I", RELEASE / "Modules"]
+        objects.append(make(name + ".o", command, sorted(folders[name].rglob("*.swift")), headers + objects))
     # The clang of the Swift toolchain, so that both use one sanitizer runtime.
     clang = os.path.join(os.path.dirname(os.path.realpath(shutil.which("swift"))), "clang")
-    command = [clang, "-c", "-O1", "-g1", "-fPIC", "-fsanitize=fuzzer-no-link,address", "-I", SHIMS / "CDocuments/include"]
-    objects += [make(each.name + ".o", command, [each], headers) for each in sorted((SHIMS / "CDocuments").glob("*.cpp"))]
-    return make("fuzzer", "swiftc -sanitize=fuzzer,address -use-ld=lld -lre2 -lcbor -lstemmer -lutf8proc -lcrypto -lstdc++ -lm".split(), objects)
+    command = [clang, "-c", "-O1", "-g1", "-fPIC", "-fsanitize=fuzzer-no-link,address", "-I", folders["CDocuments"] / "include"]
+    objects += [make(each.name + ".o", command, [each], headers) for each in sorted(folders["CDocuments"].glob("*.cpp"))]
+    return make("fuzzer", "swiftc -sanitize=fuzzer,address -use-ld=lld -lre2 -lcbor -l:liblua5.1.a -Xlinker --wrap=luaS_newlstr -lcrypto -lstdc++ -lm".split(), objects)

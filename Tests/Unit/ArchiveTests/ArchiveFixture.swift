@@ -6,8 +6,8 @@ import Replication
 import Snapshot
 import Testing
 
-@testable import Archive
-@testable import Archiving
+@testable import ArchiveFormat
+@testable import Archiver
 
 /// For one thread.
 final class MemoryStore: ObjectStore, @unchecked Sendable {

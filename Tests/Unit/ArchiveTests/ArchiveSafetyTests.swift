@@ -2,8 +2,8 @@ import Bytes
 import Raft
 import Testing
 
-@testable import Archive
-@testable import Archiving
+@testable import ArchiveFormat
+@testable import Archiver
 
 @Suite struct ArchiveSafetyTests {
     let key = [UInt8](repeating: 1, count: 32)

@@ -1,13 +1,14 @@
 import Bytes
 import Cluster
+import DataFiles
 import PeerProtocol
 import Raft
 import Server
 import Snapshot
 import Testing
 
-@testable import Archive
-@testable import Archiving
+@testable import ArchiveFormat
+@testable import Archiver
 
 @Suite struct ArchiverTests {
     @Test(arguments: 1...6)

@@ -3,10 +3,11 @@ import Cluster
 import NodeCore
 import PeerProtocol
 import Raft
+import Slots
 import Snapshot
 
-@testable import Archive
-@testable import Archiving
+@testable import ArchiveFormat
+@testable import Archiver
 @testable import Replication
 
 /// A cluster whose data is a multiset of bytes, with real entries and snapshot files. The byte `b` belongs to slot `64 * b`.

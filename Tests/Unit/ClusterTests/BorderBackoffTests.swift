@@ -2,6 +2,7 @@ import Bytes
 import Testing
 
 @testable import Cluster
+@testable import Planning
 
 @Suite struct BorderBackoffTests {
     private var cluster: ModelCluster

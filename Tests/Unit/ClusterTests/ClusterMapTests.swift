@@ -1,5 +1,7 @@
 import Bytes
 import Cluster
+import Planning
+import Slots
 import Testing
 
 @Suite struct ClusterMapTests {

@@ -1,4 +1,5 @@
 import Bytes
+import Slots
 import Testing
 
 @testable import Cluster

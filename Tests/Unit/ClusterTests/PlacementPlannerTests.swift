@@ -1,4 +1,6 @@
 import Bytes
+import Planning
+import Slots
 import Testing
 
 @testable import Cluster

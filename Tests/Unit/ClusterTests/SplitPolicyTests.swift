@@ -1,7 +1,9 @@
 import Bytes
+import Slots
 import Testing
 
 @testable import Cluster
+@testable import Planning
 
 @Suite struct SplitPolicyTests {
     /// Splits one group for as long as the policy says. Returns the first slots of all groups.

@@ -6,6 +6,7 @@ import Testing
 
 @testable import Bloom
 @testable import Commands
+@testable import RDB
 
 extension Runner {
     @discardableResult

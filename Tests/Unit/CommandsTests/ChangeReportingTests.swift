@@ -1,4 +1,5 @@
 import Bytes
+import RDB
 import RESP
 import Search
 import Store
@@ -144,7 +145,7 @@ import Testing
         let all = CommandTable.all.filter { spec in
             guard case .keyed = spec.scope, case .some = spec.handler else { return false }
             // Tenants have no Redis keys, and a history of their own.
-            return spec.isWrite && spec.script == nil && !spec.isEtcd
+            return spec.isWrite && spec.script == nil && !spec.hasOwnNamespace
         }
         let untested = Set(all.map { $0.name.description }).subtracting(effective).subtracting(
             Self.exempt)

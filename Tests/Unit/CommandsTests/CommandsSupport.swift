@@ -2,6 +2,7 @@ import Bytes
 import Cluster
 import RESP
 import Simulator
+import Slots
 import Store
 import TestSupport
 import Tiering

@@ -4,6 +4,7 @@ import Store
 import Testing
 
 @testable import Commands
+@testable import RDB
 
 /// `scripts/test differential` exchanges payloads with redis-server. These payloads are none that
 /// it would send.

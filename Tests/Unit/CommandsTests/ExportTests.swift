@@ -1,5 +1,6 @@
 import Bloom
 import Bytes
+import RDB
 import RESP
 import Simulator
 import Store

@@ -2,6 +2,7 @@ import Bytes
 import Testing
 
 @testable import Commands
+@testable import Redis
 
 @Suite struct `Geo commands` {
     /// The comparison with redis-server shows that distances are right. This shows that they are the

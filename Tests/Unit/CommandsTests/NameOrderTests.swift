@@ -1,4 +1,5 @@
 import Cluster
+import Slots
 import Store
 import Testing
 

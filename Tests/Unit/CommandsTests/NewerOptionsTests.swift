@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Commands
+@testable import Redis
 
 /// What the differential test cannot show, because the references behave otherwise.
 @Suite struct NewerOptionsTests {

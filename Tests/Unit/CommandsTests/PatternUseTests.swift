@@ -28,19 +28,19 @@ struct PatternUseTests {
 
     @Test func `what a pattern finds does not change the work that is left for writes`() {
         let refused = read("y")
-        #expect(refused.reply.hasPrefix("-ERR =~") && run.context.patternUse == .refused)
-        run.context.patternUse = .allowed
+        #expect(refused.reply.hasPrefix("-ERR =~") && run.context.nondeterministicReads == .refused)
+        run.context.nondeterministicReads = .allowed
         #expect(read("y") == (bulk(#"["y"]"#), refused.charge))
         #expect(read("z") == (bulk("[]"), refused.charge))
-        #expect(run.context.patternUse == .used)
+        #expect(run.context.nondeterministicReads == .used)
         #expect(run("JSON.DEL", "a", "$[?@=~'y']").hasPrefix("-ERR =~"))
     }
 
     @Test func `the patterns of a transaction share a limit`() {
-        run.context.patternUse = .allowed
+        run.context.nondeterministicReads = .allowed
         for _ in 0..<9 { _ = read(String(repeating: "z", count: 1000)) }
         #expect(read("z").reply.hasPrefix("-ERR"))
-        run.context.patternUse = .allowed
+        run.context.nondeterministicReads = .allowed
         #expect(read("z").reply == bulk("[]"))
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import Cluster
+import Slots
 import Testing
 
 @testable import Commands

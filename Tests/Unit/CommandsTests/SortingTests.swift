@@ -1,4 +1,5 @@
 import Cluster
+import Slots
 import Testing
 
 @testable import Commands

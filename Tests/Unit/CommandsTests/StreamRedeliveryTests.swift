@@ -4,6 +4,8 @@ import Store
 import Testing
 
 @testable import Commands
+@testable import RDB
+@testable import Redis
 
 extension Runner {
     /// Runs commands separated by `;`. Returns the values in the last reply, separated by spaces.

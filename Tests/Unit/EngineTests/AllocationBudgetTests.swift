@@ -1,10 +1,10 @@
 import Bytes
-import Configuration
 import Raft
 import Replication
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Groups
 @testable import NodeCore
 @testable import Routing

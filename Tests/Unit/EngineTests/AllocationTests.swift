@@ -1,6 +1,6 @@
 import Bytes
-import Configuration
 import Engine
+import Settings
 import TestSupport
 import Testing
 import WAL

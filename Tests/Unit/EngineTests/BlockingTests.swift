@@ -1,6 +1,6 @@
 import Bytes
-import Configuration
 import Engine
+import Settings
 import Testing
 
 /// Blocking commands: each element goes to one client, none is lost, and those who have waited longest get

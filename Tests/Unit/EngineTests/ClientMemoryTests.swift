@@ -1,10 +1,10 @@
 import Bytes
-import Configuration
 import PeerProtocol
 import Peers
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 
 /// Limits on the reply buffer of one client, and on the memory of all clients together.

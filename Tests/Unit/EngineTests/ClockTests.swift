@@ -1,7 +1,7 @@
 import Bytes
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 private let hour: Int64 = 3_600_000
 

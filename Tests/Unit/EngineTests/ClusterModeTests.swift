@@ -1,10 +1,10 @@
 import Bytes
 import Cluster
-import Configuration
 import PeerProtocol
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// CLUSTER on `redirect-port`. The forms of the replies and the errors are those of a cluster of redis-server 7.0.
 @Suite struct ClusterModeTests {

@@ -1,13 +1,13 @@
 import Administration
 import Cluster
-import Configuration
 import PeerProtocol
 import RESP
 import Raft
+import Settings
 import Simulator
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 
 extension EngineCluster {

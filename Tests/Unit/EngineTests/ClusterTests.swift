@@ -1,6 +1,6 @@
-import Configuration
 import Engine
 import NodeCore
+import Settings
 import Testing
 
 /// Three real engines, seen through clients of each node.

@@ -1,9 +1,9 @@
 import Bytes
-import Configuration
 import RESP
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 
 /// INFO commandstats, errorstats and latencystats. The counts are those of redis-server 7.0.15 for

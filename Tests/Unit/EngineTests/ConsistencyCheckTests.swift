@@ -1,12 +1,12 @@
 import Bytes
 import Commands
-import Configuration
 import RESP
 import Raft
+import Settings
 import Store
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Groups
 @testable import NodeCore
 @testable import Replication

@@ -1,10 +1,10 @@
 import Bytes
-import Configuration
 import Coordination
+import Settings
 import TestSupport
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Routing
 
 /// Commands whose keys are in several groups. Of four groups, `a`, `b`, `c` and `d` are each in another one. The scenarios

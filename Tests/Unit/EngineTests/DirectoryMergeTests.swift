@@ -1,12 +1,13 @@
 import Bytes
 import Cluster
-import Configuration
 import Raft
+import Settings
+import Slots
 import Snapshot
 import Testing
 import WAL
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Recovery
 @testable import Simulator
 

@@ -1,8 +1,8 @@
 import Bytes
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 
 /// A connection that the node closes first gets the replies to its writes in flight.

@@ -4,10 +4,11 @@ import Commands
 import PeerProtocol
 import RESP
 import Raft
+import Slots
 import Store
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Replication
 

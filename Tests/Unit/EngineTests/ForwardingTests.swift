@@ -1,8 +1,8 @@
 import Bytes
-import Configuration
 import Engine
 import PeerProtocol
 import Raft
+import Settings
 import Testing
 
 /// Commands forwarded from an origin to a leader: each takes effect once, and each reply arrives

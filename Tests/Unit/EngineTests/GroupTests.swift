@@ -4,7 +4,7 @@ import Raft
 import Testing
 import WAL
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Replication
 @testable import Routing

@@ -1,8 +1,8 @@
 import Bytes
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 
 /// INFO histograms, and the figures of INFO raft that monitoring uses.

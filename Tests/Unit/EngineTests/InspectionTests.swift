@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// SKEIN.ASK, SKEIN.TAG, SKEIN.HOTKEYS and blocking in SKEIN.CHANGES.
 @Suite struct InspectionTests {

@@ -1,9 +1,9 @@
-import Configuration
 import Raft
 import Replication
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Groups
 @testable import NodeCore
 

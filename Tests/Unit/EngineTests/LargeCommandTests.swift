@@ -1,5 +1,5 @@
-import Configuration
 import Engine
+import Settings
 import Testing
 
 /// Commands that are larger than a frame, or almost.

@@ -1,7 +1,7 @@
 import Bytes
-import Configuration
 import Engine
 import Raft
+import Settings
 import Testing
 
 /// Reads with a lease, without one, and with one that ends at the wrong moment.

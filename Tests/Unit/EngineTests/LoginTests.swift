@@ -1,7 +1,7 @@
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// `requirepass`, AUTH and HELLO. The replies are those of redis-server 7.0.
 @Suite struct LoginTests {

@@ -1,12 +1,12 @@
 import Bytes
 import Cluster
-import Configuration
 import Membership
 import PeerProtocol
 import Raft
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Simulator
 

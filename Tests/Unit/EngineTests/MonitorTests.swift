@@ -1,9 +1,9 @@
-import Configuration
+import Settings
 import Testing
 
-@testable import Clients
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
+@testable import Sessions
 
 /// MONITOR, and the way by which bytes reach clients that ask for nothing.
 @Suite struct MonitorTests {

@@ -1,11 +1,12 @@
 import Bytes
 import Cluster
-import Configuration
+import Directives
 import PeerProtocol
 import Raft
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 
 /// What clients see of a node that has no replica, or is just getting one. Of four nodes, the first three hold the only group.

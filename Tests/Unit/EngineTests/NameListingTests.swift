@@ -1,11 +1,11 @@
 import Commands
-import Configuration
 import Raft
 import Replication
+import Settings
 import Store
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Groups
 @testable import NodeCore
 

@@ -1,7 +1,7 @@
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// How Sentinel and cluster mode list the nodes of several regions.
 @Suite struct NearListingTests {

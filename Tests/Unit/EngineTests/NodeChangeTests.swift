@@ -1,8 +1,8 @@
 import Bytes
-import Configuration
 import Engine
 import PeerProtocol
 import Raft
+import Settings
 import Snapshot
 import Testing
 import WAL

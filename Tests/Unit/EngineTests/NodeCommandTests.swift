@@ -1,7 +1,7 @@
 import Bytes
-import Configuration
 import Engine
 import Raft
+import Settings
 import Testing
 
 @testable import NodeCore

@@ -1,7 +1,8 @@
 import Bytes
 import Commands
-import Configuration
+import Directives
 import Engine
+import Settings
 import Testing
 
 @testable import NodeCore

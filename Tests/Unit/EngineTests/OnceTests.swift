@@ -1,7 +1,7 @@
 import Bytes
-import Configuration
 import Engine
 import Raft
+import Settings
 import Testing
 
 /// SKEIN.ONCE: a repeated request gets the first reply, whatever happened in between.

@@ -1,10 +1,10 @@
 import Bytes
-import Configuration
 import Engine
 import RESP
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Replication
 @testable import Routing

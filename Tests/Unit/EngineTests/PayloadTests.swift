@@ -3,7 +3,7 @@ import PeerProtocol
 import RESP
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Replication
 

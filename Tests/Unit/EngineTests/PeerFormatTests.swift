@@ -4,10 +4,11 @@ import Foundation
 import PeerProtocol
 import Peers
 import Raft
+import Slots
 import TestSupport
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Replication
 
 /// Nodes must read and write the peer messages in Tests/Formats, or a rolling upgrade from that version fails.
@@ -150,7 +151,7 @@ import Testing
         }
         var ping = LivenessPing(
             sender: NodeID(1), boot: 2, sendTime: Instant(nanoseconds: 3), sequence: 4)
-        (ping.priority, ping.isIndexing) = (5, true)
+        (ping.priority, ping.isWarmingUp) = (5, true)
         var pong = LivenessPong(
             sender: NodeID(1), boot: 2, pingBoot: 3, pingTime: Instant(nanoseconds: 4),
             pingSequence: 5, followEpoch: 6, promisedAt: Instant(nanoseconds: 7),

@@ -1,7 +1,7 @@
 import Bytes
-import Configuration
 import Engine
 import PeerProtocol
+import Settings
 import Testing
 
 @testable import NodeCore

@@ -1,10 +1,11 @@
 import Bytes
 import Cluster
-import Configuration
+import Directives
 import Raft
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Groups
 
 /// Groups that are on some of the nodes only. Clients notice nothing of that.

@@ -1,7 +1,7 @@
 import Bytes
-import Configuration
 import Engine
 import Raft
+import Settings
 import Testing
 
 /// `leader-priority`: when the cluster is stable, leadership moves to the preferred member, and

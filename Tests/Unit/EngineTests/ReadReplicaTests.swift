@@ -1,8 +1,8 @@
-import Configuration
 import Raft
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Recovery
 

@@ -1,11 +1,11 @@
 import Bytes
 import Cluster
-import Configuration
 import PeerProtocol
 import Raft
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// Where clients of `redirect-port` are sent in a cluster.
 @Suite struct RedirectTests {

@@ -1,9 +1,10 @@
 import Administration
-import Configuration
 import PeerProtocol
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
+@testable import NodeAdmin
 @testable import NodeCore
 
 /// What `skein status`, INFO and SKEIN.HEALTH say about regions and read replicas.

@@ -1,6 +1,6 @@
 import Bytes
-import Configuration
 import Engine
+import Settings
 import Testing
 
 /// WAIT: the reply is the number of other nodes that have the client's writes on disk.

@@ -1,9 +1,9 @@
 import Bytes
-import Configuration
 import Raft
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Groups
 
 /// What scripts call, as clients see it: on a leader with one group, and on a coordinator with four.

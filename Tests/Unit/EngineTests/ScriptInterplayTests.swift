@@ -2,7 +2,7 @@ import Bytes
 import PeerProtocol
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// Scripts that meet clients in BLPOP, WATCH, full queues, and copies of themselves.
 @Suite struct ScriptInterplayTests {

@@ -1,6 +1,6 @@
 import Bytes
-import Configuration
 import Engine
+import Settings
 import Testing
 
 /// PUBLISH in scripts and functions: the messages leave with the script's effects.

@@ -1,6 +1,6 @@
 import Bytes
-import Configuration
 import Engine
+import Settings
 import Testing
 
 /// Scripts in small clusters. `Tests/Unit/ScriptingTests` has those about Lua.

@@ -2,7 +2,7 @@ import Bytes
 import PeerProtocol
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Membership
 @testable import NodeCore
 @testable import Simulator

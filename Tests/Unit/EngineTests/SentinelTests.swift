@@ -1,7 +1,7 @@
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// SENTINEL and ROLE. The forms of the replies are those of redis-server 7.0 with --sentinel.
 @Suite struct SentinelTests {

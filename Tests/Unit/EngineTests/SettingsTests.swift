@@ -1,8 +1,8 @@
 import Bytes
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// Users and cluster-wide directives, while nodes and links fail.
 @Suite struct SettingsTests {

@@ -1,14 +1,15 @@
 import Bytes
 import Cluster
-import Configuration
 import PeerProtocol
 import Raft
+import Settings
+import Slots
 import Testing
 
-@testable import Clients
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Routing
+@testable import Sessions
 
 /// Pipelines with commands for several groups.
 @Suite struct SeveralGroupsTests {

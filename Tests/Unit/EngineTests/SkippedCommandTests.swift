@@ -2,9 +2,10 @@ import Bytes
 import Cluster
 import PeerProtocol
 import RESP
+import Slots
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Replication
 @testable import Routing
 

@@ -1,10 +1,10 @@
 import Bytes
 import Cluster
-import Configuration
 import Raft
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 @testable import Routing
 

@@ -1,6 +1,6 @@
 import Bytes
-import Configuration
 import Engine
+import Settings
 import Testing
 
 /// XREAD and XREADGROUP with BLOCK: every reader gets every entry, and of a group one consumer.

@@ -1,11 +1,11 @@
 import Bytes
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 /// SKEIN.ETCD WAIT. `scripts/test etcd node.waiting` adds splits, moves and revocations.
-@Suite struct TenantWaitTests {
+@Suite struct DeferredReadTests {
     private let put = "SKEIN.ETCD WRITE t 0 1 0 PUT k written 0 \"\"\r\n"
 
     @Test func `a write wakes the client without a timer`() throws {

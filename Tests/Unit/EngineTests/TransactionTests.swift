@@ -1,8 +1,8 @@
 import Commands
-import Configuration
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
 
 @Suite struct TransactionTests {

@@ -1,12 +1,12 @@
 import Bytes
 import Cluster
-import Configuration
 import PeerProtocol
 import Raft
 import Replication
+import Settings
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Membership
 @testable import NodeCore
 

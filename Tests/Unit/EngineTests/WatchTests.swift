@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 
 @Suite struct WatchTests {
     private static let broken = "+OK\r\n+QUEUED\r\n*-1\r\n"

@@ -1,4 +1,4 @@
-import JSONValue
+import JSONCoding
 import Testing
 
 @testable import Kubernetes

@@ -1,4 +1,4 @@
-import JSONValue
+import JSONCoding
 import Manifests
 import Reconciliation
 import Testing

@@ -1,4 +1,4 @@
-import JSONValue
+import JSONCoding
 import Synchronization
 import Testing
 

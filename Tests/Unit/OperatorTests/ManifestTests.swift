@@ -1,5 +1,5 @@
 import Foundation
-import JSONValue
+import JSONCoding
 import Reconciliation
 import Testing
 

@@ -2,6 +2,7 @@ import Bytes
 import Cluster
 import PeerProtocol
 import Raft
+import Slots
 import Testing
 
 private protocol GroupFrame: Equatable {

@@ -1,6 +1,7 @@
 import Bytes
 import Cluster
 import PeerProtocol
+import Slots
 import Testing
 
 @Suite struct LoadReportTests {

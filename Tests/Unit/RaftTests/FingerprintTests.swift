@@ -8,7 +8,7 @@ import Testing
     @Test func `a new field is added to the fingerprint, or left out on purpose`() {
         // If a size differs, check whether `RaftCore+Fingerprint.swift` must encode the new field,
         // then update it here. `witnesses` is left out: no model has any. So is `doubtsLeader`: none sleeps.
-        // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one. And `isIndexing`.
+        // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one. And `isWarmingUp`.
         // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
         // And `slack`, `estimate` and `windowScale`: none has distant peers.
         #expect(MemoryLayout<RaftCore>.size == 1050)

@@ -2,13 +2,15 @@ import Bytes
 import Cluster
 import Commands
 import PeerProtocol
+import RDB
 import RESP
 import Raft
 import Replay
+import Slots
 import Snapshot
 import Store
 
-@testable import Archive
+@testable import ArchiveFormat
 @testable import Replication
 
 /// An archive in memory, written entry by entry. It begins with an empty group 1, which has all slots.

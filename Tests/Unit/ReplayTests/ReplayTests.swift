@@ -1,6 +1,7 @@
-import Archive
+import ArchiveFormat
 import Commands
 import PeerProtocol
+import RDB
 import Raft
 import Replay
 import Replication

@@ -2,6 +2,7 @@ import Bytes
 import Cluster
 import Commands
 import Scripting
+import Slots
 import Store
 import Testing
 
@@ -23,7 +24,7 @@ import Testing
         let write = #"redis.call('JSON.SET', 'a', '$', '["x","y"]') "#
         let read = #"return redis.call('JSON.GET', 'a', '$[?@=~"y"]')"#
         #expect(run(write + read) == "$5\r\n[\"y\"]\r\n")
-        #expect(run.context.patternUse == .refused)
+        #expect(run.context.nondeterministicReads == .refused)
         #expect(run(#"return redis.call('JSON.DEL', 'a', '$[?@=~"y"]')"#).hasPrefix("-ERR =~"))
     }
 

@@ -5,6 +5,7 @@ import Commands
 import RESP
 import Scripting
 import Simulator
+import Slots
 import Store
 import TestSupport
 import Tiering

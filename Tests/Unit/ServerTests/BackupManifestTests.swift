@@ -3,6 +3,7 @@ import Raft
 import Snapshot
 import Testing
 
+@testable import Backups
 @testable import Server
 
 @Suite struct BackupManifestTests {

@@ -1,7 +1,8 @@
 import Bytes
-import Configuration
+import DataFiles
 import Logging
 import Raft
+import Settings
 import Testing
 import UV
 

@@ -2,6 +2,7 @@ import Glibc
 import Testing
 import WAL
 
+@testable import DataFiles
 @testable import Server
 
 /// Directory entries that must be durable, and errors that must be final.

@@ -1,4 +1,5 @@
 import Bytes
+import DataFiles
 import Glibc
 import Raft
 import Server

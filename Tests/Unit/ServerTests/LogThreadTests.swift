@@ -1,10 +1,11 @@
 import Bytes
-import Configuration
+import DataFiles
 import Foundation
 import Glibc
 import NodeCore
 import Raft
 import Server
+import Settings
 import Synchronization
 import Testing
 

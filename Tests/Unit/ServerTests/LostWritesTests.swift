@@ -1,7 +1,8 @@
-import Configuration
+import DataFiles
 import Glibc
 import Raft
 import Server
+import Settings
 import Testing
 import WAL
 

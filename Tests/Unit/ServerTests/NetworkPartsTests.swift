@@ -1,6 +1,7 @@
 import Bytes
-import Configuration
+import Directives
 import Glibc
+import Settings
 import Testing
 import UV
 

@@ -1,3 +1,4 @@
+import DataFiles
 import Glibc
 import Testing
 import UV

@@ -1,7 +1,10 @@
 import Bytes
-import Configuration
+import DataFiles
+import Directives
 import Glibc
 import Logging
+import NodeAdmin
+import Settings
 import UV
 
 @testable import Server
@@ -37,7 +40,8 @@ final class RunningNode {
         thread = try Thread(name: "node") {
             do {
                 let sink = try LogSink(path: configuration.logfile, level: .debug)
-                let host = try NodeHost.start(configuration, file: "", sink: sink)
+                let host = try NodeHost.start(
+                    configuration, file: "", admin: AdminCommands.self, sink: sink)
                 try commands.attach(to: host.loop) { [unowned host] in host.shutDown(reason: "test")
                 }
                 outcome.isUp.update { $0 = "" }

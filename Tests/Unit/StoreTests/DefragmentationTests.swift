@@ -1,5 +1,5 @@
 import Bytes
-import Cluster
+import Slots
 import Testing
 
 @testable import Store

@@ -3,6 +3,7 @@ import Cluster
 import Commands
 import RESP
 import Simulator
+import Slots
 import Store
 import Testing
 import Tiering

@@ -6,6 +6,7 @@ internal import RESP
 internal import Raft
 internal import Replication
 internal import Scripting
+internal import Slots
 
 /// The interpreter of one attempt, and what its scripts have published and logged.
 final class ScriptRunner {

@@ -3,6 +3,7 @@ internal import Cluster
 internal import Commands
 internal import RESP
 internal import Raft
+internal import Slots
 
 /// The outermost keys of a command.
 struct KeyPair: Equatable {

@@ -1,5 +1,6 @@
 public import Bytes
-public import Cluster
+internal import Cluster
+public import Slots
 public import Store
 
 /// Where a split would separate keys that are used together.

@@ -1,6 +1,7 @@
 public import Bytes
 internal import Cluster
 internal import DequeModule
+internal import Slots
 public import Store
 
 // The replicated part of the table, as bytes and as a digest:

@@ -1,5 +1,6 @@
-public import Cluster
+internal import Cluster
 internal import DequeModule
+public import Slots
 public import Store
 
 extension ClientSessions {

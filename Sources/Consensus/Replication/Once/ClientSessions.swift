@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Cluster
 internal import DequeModule
+internal import Slots
 internal import Store
 
 /// Client sessions: exactly-once execution for clients. The table holds the sessions that have sent

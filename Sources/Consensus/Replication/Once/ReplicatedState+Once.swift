@@ -4,6 +4,7 @@ internal import Commands
 internal import PeerProtocol
 internal import RESP
 internal import Raft
+internal import Slots
 internal import Store
 
 /// Applies SKEIN.ONCE and SKEIN.SESSION OPEN.

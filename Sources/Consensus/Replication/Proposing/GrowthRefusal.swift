@@ -166,7 +166,7 @@ extension LoggedTransaction {
         }
         var isCharged = false
         forEachCommand(of: request, database: 0, withConditions: false) { _, spec, _ in
-            if spec.isCharged { isCharged = true }
+            if spec.traits.contains(.charged) { isCharged = true }
         }
         guard isCharged else { return true }
         let before = (context.allocation, context.database, context.random, context.lookedAt)

@@ -101,7 +101,6 @@ extension NextEntry {
         }
         if !isKnown { table.notePossibleChangeOfAll(in: index) }
     }
-
 }
 
 extension ReplicatedState {

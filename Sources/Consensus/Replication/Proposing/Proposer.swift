@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 internal import Raft
+internal import Slots
 internal import Store
 
 /// Forms a leader's entries, and tracks those in flight. Every entry of the group goes through `propose`.

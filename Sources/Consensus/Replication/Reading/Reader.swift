@@ -3,7 +3,6 @@ internal import Commands
 internal import PeerProtocol
 internal import RESP
 internal import Raft
-internal import Search
 internal import Store
 internal import Tiering
 
@@ -35,7 +34,7 @@ public struct Reader: ~Copyable {
         if command.flags.contains(.watches) {
             watches.append(
                 command, sequence: sequence, origin: origin, queue: queue, stream: stream)
-        } else if queue == .reads, Indexes.isQuery(encoded: command.arguments) {
+        } else if queue == .reads, CommandTable.isQuery(encoded: command.arguments) {
             queries.append(
                 command, sequence: sequence, origin: origin, queue: queue, stream: stream)
         } else {
@@ -188,12 +187,12 @@ public struct Reader: ~Copyable {
                 invariantFailed("a read with an index and without a clock")
             }
             let start = state.context.reply.bytes.count
-            let indexer = backlog.isOfQueries ? state.context.indexerIfNeeded() : nil
-            if start > ReplicationLimits.replyBytesAtOnce || indexer?.mayServe == false {
+            let derivedState = backlog.isOfQueries ? state.context.derivedStateIfNeeded() : nil
+            if start > ReplicationLimits.replyBytesAtOnce || derivedState?.mayServe == false {
                 hasMoreToServe = true
                 return nil
             }
-            indexer?.mayAwaitValues = !item.wasParked
+            derivedState?.mayAwaitValues = !item.wasParked
             var status: ReplyStatus =
                 item.isStep || state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
             if !item.flags.contains(.abandoned), status == .complete {
@@ -216,7 +215,8 @@ public struct Reader: ~Copyable {
                         item, clock: time, limit: delivery.budget.replyLimit, core, &state,
                         &scripts,
                         &random) : backlog.executeFirst(&state)
-                if let indexer, exchange(&indexer.awaitsValues, with: false), let tier = state.tier
+                if let derivedState, exchange(&derivedState.awaitsValues, with: false),
+                    let tier = state.tier
                 {
                     backlog.parkFirst(until: tier.lastTicket)
                     continue

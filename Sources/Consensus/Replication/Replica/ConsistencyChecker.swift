@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 public import Raft
+internal import Slots
 internal import Store
 
 /// Compares the replicas of a group while they work. From time to time the leader logs an entry at which all replicas

@@ -176,5 +176,4 @@ extension Replica {
         }
         return nil
     }
-
 }

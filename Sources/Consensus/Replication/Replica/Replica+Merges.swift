@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 public import Raft
+internal import Slots
 
 extension Replica {
     /// Logs that the group takes no new cross-group transactions, because it is to merge. Does nothing while that is not

@@ -37,8 +37,8 @@ extension Replica {
         // WATCH waits in the backlog until everything proposed before it is applied, and WAIT needs what
         // the backlog tells it.
         if flags.contains(.watches) || flags.contains(.countsReplicas) { return .mustWait }
-        // Queries take turns in a backlog of their own. The flag spares other reads the lookup of the id.
-        if spec.flags.contains(.noMulti), spec.id == Indexes.queryID { return .mustWait }
+        // Queries take turns in a backlog of their own.
+        if spec.traits.contains(.query) { return .mustWait }
         guard state.hasSlots(upTo: slotsEnd), ReplicatedState.owns(request, spec, state.slots),
             !state.isLocked(reading: request, spec),
             state.context.requestValues(of: request, spec, in: database) == 0

@@ -118,5 +118,4 @@ extension Replica {
     public mutating func snapshotInstalled(at peer: NodeID, index: LogIndex, now: Instant) {
         core.snapshotInstalled(at: peer, index: index, now: now, effects: &effects)
     }
-
 }

@@ -1,7 +1,8 @@
 internal import Bytes
-public import Cluster
+internal import Cluster
 internal import Commands
 public import Raft
+public import Slots
 internal import Store
 
 extension Replica {

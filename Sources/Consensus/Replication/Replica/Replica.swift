@@ -5,7 +5,6 @@ internal import PeerProtocol
 internal import RESP
 public import Raft
 public import Scripting
-internal import Search
 public import Store
 internal import Tiering
 
@@ -46,7 +45,7 @@ public struct Replica: ~Copyable {
     /// Nil unless this is a read replica.
     public var readerPhase: ReaderPhase?
     /// The applied index at which the catalog was last checked for indexes.
-    var indexesCheckedAt: LogIndex?
+    var derivedStateCheckedAt: LogIndex?
     private let addressOnly = AddressOnly()
 
     /// - Parameters:
@@ -194,7 +193,8 @@ public struct Replica: ~Copyable {
     /// Whether work remains, so that the next turn should run at once.
     public var hasWork: Bool {
         applier.hasMoreToApply || reader.hasMoreToServe || isRunningScript
-            || isLeader && waiters.hasWork(core, state) || state.context.indexer?.hasWork == true
+            || isLeader && waiters.hasWork(core, state)
+            || state.context.derivedState?.hasWork == true
     }
 
     /// Whether turns may leave this replica out: see `RaftCore.mayQuiesce`. The node must also wake it for its
@@ -204,7 +204,7 @@ public struct Replica: ~Copyable {
     public func mayQuiesce(isAlone: Bool, _ moment: Moment) -> Bool {
         guard hasState, state.applied == core.lastIndex, moment.clock != nil else { return false }
         guard !hasClients, !hasEvents, !state.context.keyspace.hasPendingCleanup,
-            state.context.indexer?.isIdle != false
+            state.context.derivedState?.isIdle != false
         else {
             return false
         }

@@ -8,7 +8,6 @@ internal import Store
 
 /// Turns the commands of a batch into log entries, one by one.
 extension ScriptBatch {
-
     enum Beginning {
         /// The command is logged, or its script has begun.
         case logged

@@ -4,6 +4,7 @@ internal import Cluster
 internal import Commands
 internal import RESP
 internal import Scripting
+internal import Slots
 internal import Store
 
 // A script that does not write is a read. Its origin sends it as one if it expects that, and the leader stops it before

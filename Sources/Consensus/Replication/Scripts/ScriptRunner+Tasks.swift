@@ -4,6 +4,7 @@ internal import Cluster
 internal import Commands
 internal import RESP
 internal import Scripting
+internal import Slots
 internal import Store
 
 /// Executes the commands with scripts one by one, within the speculative execution of their batch.
@@ -143,9 +144,9 @@ extension ScriptRunner {
         state.context.database = task.database
         let start = state.context.reply.bytes.count
         state.context.allocation.hasRefused = false
-        state.context.patternUse = .allowed
+        state.context.nondeterministicReads = .allowed
         LoggedTransaction.runOne(request, &state.context)
-        state.context.patternUse = .refused
+        state.context.nondeterministicReads = .refused
         if state.context.allocation.hasRefused {
             task.abortReason = GrowthRefusal.transactionMemory.error
         }

@@ -1,6 +1,7 @@
 public import Bytes
 internal import Cluster
 internal import Commands
+internal import Slots
 internal import Store
 
 /// The payload of an entry of kind `commands`, and of a forward frame.

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 internal import Raft
+internal import Slots
 internal import Store
 
 /// Payload of an entry of kind `consistencyCheck`: `u8 version | first slot | slots`. Every replica computes a

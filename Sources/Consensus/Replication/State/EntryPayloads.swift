@@ -1,6 +1,7 @@
 public import Bytes
-public import Cluster
+internal import Cluster
 public import Raft
+public import Slots
 
 /// Payload of an entry of kind `time`: `u8 version | log time`. The leader proposes one when a read
 /// finds a key that has expired by the clock but not yet by log time.

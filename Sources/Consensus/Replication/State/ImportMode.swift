@@ -6,7 +6,7 @@ extension CommandSpec {
     /// Whether `import-mode` keeps ordinary clients from sending it.
     public var changesKeys: Bool {
         isWrite && !flags.contains(.readonly) && !flags.contains(.admin) && script != .loadScript
-            && !isEtcd
+            && !hasOwnNamespace
     }
 
     public static let importModeError: StaticString =

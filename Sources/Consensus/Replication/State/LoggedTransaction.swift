@@ -3,6 +3,7 @@ internal import Cluster
 public import Commands
 internal import PeerProtocol
 public import RESP
+internal import Slots
 internal import Store
 
 /// A transaction in the log: `EXEC`, with each queued command in binary form as one argument. In front

@@ -1,11 +1,11 @@
 public import Bytes
-public import Cluster
+internal import Cluster
 public import Commands
 public import PeerProtocol
 internal import RESP
 public import Raft
+public import Slots
 internal import Store
-internal import Tenants
 public import Tiering
 
 /// One group's state outside any node, for replaying committed entries. Replies are dropped, and all calls block.
@@ -46,9 +46,9 @@ public final class OfflineState {
         state.context.keyspace.memoryBytes + (state.retirement?.memoryBytes ?? 0)
     }
 
-    /// Keys in all databases and etcd tenants.
+    /// Keys in all databases and parts.
     public var keyCount: Int {
-        var count = state.context.keyspace[TenantTable.self].all.reduce(0) { $0 + $1.keyCount }
+        var count = state.context.keyspace.partsKeyCount
         for database in 0..<Keyspace.databaseCount {
             count += state.context.keyspace.keyCount(database)
         }
@@ -58,7 +58,7 @@ public final class OfflineState {
     /// A digest of the whole state, equal to that of a replica at the same entry. O(keys).
     public func hash() -> UInt64 { state.hash() }
 
-    /// Lends the keys, scripts and tenants. `body` must not use this object.
+    /// Lends the keys, scripts and parts. `body` must not use this object.
     public func withContext<Value>(_ body: (inout CommandContext) throws -> Value) rethrows -> Value
     {
         try body(&state.context)

@@ -2,6 +2,7 @@ public import Bytes
 public import Cluster
 internal import Commands
 public import Raft
+public import Slots
 internal import Store
 public import Tiering
 

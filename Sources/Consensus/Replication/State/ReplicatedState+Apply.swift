@@ -236,7 +236,7 @@ extension ReplicatedState {
                 status = returned.contains(sequence, of: origin) ? .returned : .moved
             }
         case .fresh:
-            defer { context.patternUse = .refused }
+            defer { context.nondeterministicReads = .refused }
             if command.kind == .returned || returned.contains(previous, of: origin) {
                 status = .returned
                 try dropFragments(of: command, from: origin)
@@ -250,7 +250,7 @@ extension ReplicatedState {
                 break
             } else {
                 if command.kind == .command || command.kind == .transaction {
-                    context.patternUse = .allowed
+                    context.nondeterministicReads = .allowed
                 }
                 status = try execute(command, origin: origin)
             }
@@ -259,7 +259,7 @@ extension ReplicatedState {
             }
             deduplication.record(
                 sequence, origin: origin, reply: context.reply.bytes, from: start,
-                isKept: !isLong(from: start) && context.patternUse != .used)
+                isKept: !isLong(from: start) && context.nondeterministicReads != .used)
         }
         if !lockQueue.isEmpty { lockQueue.remove(id) }
         // The coordinator needs the reply to a step to end its transaction.

@@ -4,6 +4,7 @@ internal import Commands
 internal import PeerProtocol
 public import RESP
 internal import Raft
+internal import Slots
 internal import Store
 
 extension CommandContext {

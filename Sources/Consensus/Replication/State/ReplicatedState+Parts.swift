@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
+internal import Slots
 internal import Store
 
 extension ReplicatedState {

@@ -1,10 +1,11 @@
 public import Bytes
-public import Cluster
+internal import Cluster
 public import Commands
 public import PeerProtocol
+public import RDB
 internal import RESP
 public import Raft
-internal import Search
+public import Slots
 internal import Store
 
 /// Everything that the replicas of a group must agree on. Only `apply` changes it, entry by entry
@@ -88,11 +89,6 @@ public struct ReplicatedState: ~Copyable {
         while context.keyspace.reclaim(budget: 1 << 20) {}
     }
 
-    /// The same for `skein export`, which writes the keys first.
-    public mutating func drainKeys(into converter: RDBConverter) {
-        converter.drain(&context.keyspace)
-    }
-
     /// - Parameter walksKeys: whether to check every key and script.
     func checkInvariants(walksKeys: Bool) {
         invariant((map != nil) == (mapVersion > 0) || map == nil, "a map without a version")
@@ -110,7 +106,7 @@ public struct ReplicatedState: ~Copyable {
         }
         guard walksKeys else { return }
         context.keyspace.checkInvariants()
-        context.indexer?.checkInvariants(against: context.keyspace)
+        context.derivedState?.checkInvariants(against: context.keyspace)
     }
 
     /// Clears the state before a snapshot is loaded.
@@ -119,12 +115,19 @@ public struct ReplicatedState: ~Copyable {
         discardInheritance()
         retirement = nil
         if context.keyspace.isImaging { context.keyspace.abandonImage() }
-        context.takeIndexer()
+        context.takeDerivedState()
         context.keyspace.reset()
         context.allocation = AllocationBudget()
         context.watched = nil
         context.history = nil
         context.journal = nil
         applied = 0
+    }
+}
+
+extension ReplicatedState {
+    /// Like `dropKeys`, for `skein export`, which writes the keys first.
+    public mutating func drainKeys(into converter: RDBConverter) {
+        converter.drain(&context.keyspace)
     }
 }

@@ -2,7 +2,7 @@ public import Bytes
 internal import Cluster
 internal import Commands
 public import Raft
-internal import Search
+internal import Slots
 internal import Store
 
 /// The payload of an entry of kind `retire`: `u8 version | log time | varint child | varint term`.
@@ -45,7 +45,7 @@ public final class Retirement {
     private let slots: SlotRange
     private let sessionKey: SipHash
     private let journal: DirtyKeyJournal?
-    private var indexer: Indexer?
+    private var derivedState: (any DerivedState)?
     private var keyspace: Keyspace
     /// Empty once the inheritance is handed on or discarded.
     private var parts: [any StatePart]
@@ -58,7 +58,7 @@ public final class Retirement {
         sessionKey = state.sessionKey
         parts = state.parts
         journal = state.context.journal
-        indexer = state.context.takeIndexer()
+        derivedState = state.context.takeDerivedState()
         keyspace = state.context.keyspace.takeKeys()
         for part in state.context.keyspace.extensions.parts {
             keyspace.replace(part)
@@ -71,7 +71,7 @@ public final class Retirement {
     public var hasInheritance: Bool { !parts.isEmpty }
 
     /// Its size in memory, in bytes.
-    public var memoryBytes: Int { keyspace.memoryBytes + (indexer?.heapBytes ?? 0) }
+    public var memoryBytes: Int { keyspace.memoryBytes + (derivedState?.heapBytes ?? 0) }
 
     /// Makes the state of the merged group, once. Like a group that is split off, it needs no deduplication table.
     public func join(_ upper: Retirement) -> ReplicatedState {
@@ -92,10 +92,10 @@ public final class Retirement {
         state.applied = max(index, upper.index)
         state.context.journal = DirtyKeyJournal(
             joining: journal, upper.journal, after: state.applied)
-        let indexers = [indexer, upper.indexer].compactMap { $0 }
-        if !indexers.isEmpty {
-            let joined = Indexer.joining(indexers, for: state.context.keyspace)
-            state.context.indexer = joined
+        let derived = [derivedState, upper.derivedState].compactMap { $0 }
+        if let first = derived.first {
+            let joined = type(of: first).joining(derived, for: state.context.keyspace)
+            state.context.derivedState = joined
         }
         dropParts()
         upper.dropParts()
@@ -117,7 +117,7 @@ public final class Retirement {
 
     private func dropParts() {
         parts = []
-        indexer = nil
+        derivedState = nil
         for part in keyspace.extensions.parts { keyspace.replace(type(of: part).init()) }
     }
 }

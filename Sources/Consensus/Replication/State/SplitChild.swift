@@ -2,7 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 public import Raft
-internal import Search
+internal import Slots
 internal import Store
 
 /// A group that was split off another one: see `Splitting.swift` in `Cluster`.
@@ -46,8 +46,8 @@ extension ReplicatedState {
             upper.replace(part.split(at: split.slot))
             replace(part)
         }
-        let indexer = context.indexer?.split(at: split.slot, for: upper.context.keyspace)
-        upper.context.indexer = indexer
+        let derivedState = context.derivedState?.split(at: split.slot, for: upper.context.keyspace)
+        upper.context.derivedState = derivedState
         upper.applied = applied
         delivery.splitChild = SplitChild(upper)
     }

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 internal import RESP
+internal import Slots
 
 /// The keys that a command uses, for locks.
 ///

@@ -3,6 +3,7 @@ internal import Cluster
 internal import Commands
 internal import RESP
 internal import Raft
+internal import Slots
 internal import Store
 
 // Applies the steps of cross-group transactions.

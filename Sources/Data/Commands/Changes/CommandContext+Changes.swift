@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Store
+public import Store
 
 // The one place where commands report changes to the types in this folder; docs/architecture.md compares their guarantees.
 //
@@ -7,14 +7,15 @@ internal import Store
 // must call `note` or `noteChange`. While nobody listens that costs four comparisons.
 extension CommandContext {
     @inline(__always)
-    mutating func note(_ kind: KeyspaceEvents.Kind, _ name: StaticString, _ key: Span<UInt8>) {
+    public mutating func note(_ kind: KeyspaceEvents.Kind, _ name: StaticString, _ key: Span<UInt8>)
+    {
         announce(kind, name, key, in: database)
         noteChange(of: key, in: database)
     }
 
     /// Passes an event to the subscribers of keyspace notifications, and to watchers.
     @inline(__always)
-    mutating func announce(
+    public mutating func announce(
         _ kind: KeyspaceEvents.Kind, _ name: StaticString, _ key: Span<UInt8>, in database: Int
     ) {
         if let events { events.add(kind, name, key, in: database) }
@@ -36,7 +37,7 @@ extension CommandContext {
     }
 
     @inline(__always)
-    func noteChange(of key: Span<UInt8>, in database: Int) {
+    public func noteChange(of key: Span<UInt8>, in database: Int) {
         if let watched {
             watched.noteChange(of: key, in: database, isSpeculative: keyspace.isSpeculating)
         }
@@ -49,7 +50,7 @@ extension CommandContext {
     }
 
     /// For changes that may concern any key of a database, or of all databases for nil.
-    mutating func noteChangeOfAll(_ name: StaticString, in database: Int?) {
+    public mutating func noteChangeOfAll(_ name: StaticString, in database: Int?) {
         guard !keyspace.isSpeculating else { return }
         journal?.addAll(in: database, isFlush: name.description == "flush", entry: entry)
         if retained.isOn { retained.addChangeOfAll(name, in: database, now: keyspace.logTime) }
@@ -82,7 +83,7 @@ extension CommandContext {
 
     /// Call this before a key is set that may be missing.
     @inline(__always)
-    mutating func noteIfNew(_ key: Span<UInt8>) {
+    public mutating func noteIfNew(_ key: Span<UInt8>) {
         if events != nil || retained.isOn { noteMissing(key) }
     }
 
@@ -109,18 +110,18 @@ extension CommandContext {
         announce(.expired, "expired", key, in: database)
     }
 
-    mutating func remove(_ handle: KeyHandle, _ key: Span<UInt8>) {
+    public mutating func remove(_ handle: KeyHandle, _ key: Span<UInt8>) {
         keyspace.remove(handle)
         note(.generic, "del", key)
     }
 
     /// For commands that remove elements.
-    mutating func removeIfEmpty(_ handle: KeyHandle, _ key: Span<UInt8>) {
+    public mutating func removeIfEmpty(_ handle: KeyHandle, _ key: Span<UInt8>) {
         if keyspace.removeIfEmpty(handle) { note(.generic, "del", key) }
     }
 
     /// Removes the target of a command whose result is empty.
-    mutating func removeTarget(_ key: Span<UInt8>) {
+    public mutating func removeTarget(_ key: Span<UInt8>) {
         if let handle = find(key) { remove(handle, key) }
     }
 }

@@ -34,7 +34,7 @@ public final class DirtyKeyJournal {
     /// The changes of all later entries are here.
     private var completeAfter: UInt64
     /// When a consumer last asked, in milliseconds of log time.
-    public internal(set) var usedAt: Int64 = 0 {
+    public var usedAt: Int64 = 0 {
         didSet { if let parents, usedAt > parents.until { self.parents = nil } }
     }
 
@@ -50,7 +50,7 @@ public final class DirtyKeyJournal {
     /// If set, it gets the keys in place of the records.
     private var sink: ChangedKeys?
 
-    init(after entry: UInt64) { completeAfter = entry }
+    public init(after entry: UInt64) { completeAfter = entry }
 
     /// A journal that all groups of a replay can share. It keeps nothing itself, and is never idle.
     public init(feeding sink: ChangedKeys) {
@@ -102,7 +102,7 @@ public final class DirtyKeyJournal {
     }
 
     /// The same for a consumer whose cursors are still those of the parents.
-    func records(afterParents lowerCursor: UInt64, _ upperCursor: UInt64) -> [UInt8]? {
+    public func records(afterParents lowerCursor: UInt64, _ upperCursor: UInt64) -> [UInt8]? {
         guard let parents, let lower = parents.lower.records(after: lowerCursor),
             let upper = parents.upper.records(after: upperCursor),
             let own = records(after: parents.birth)

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Cluster
+public import Slots
 
 /// The `RetainedChanges` of the groups that a group was merged from, for watchers whose positions are older than the merge.
 ///
@@ -95,7 +95,7 @@ extension InheritedChanges {
 extension RetainedChanges {
     /// A slot at which the range must be divided, because the two sides have had different owners since `position`. The
     /// functions below need a range without one.
-    func border(in slots: SlotRange, after position: UInt64) -> UInt16? {
+    public func border(in slots: SlotRange, after position: UInt64) -> UInt16? {
         for owned in inherited.chain(of: slots, after: position).map(\.slots) {
             if slots.first < owned.first { return owned.first.raw }
             if owned.last < slots.last { return owned.last.raw + 1 }
@@ -104,7 +104,7 @@ extension RetainedChanges {
     }
 
     /// `completeUntil` for the inherited records and the group's own.
-    func historyCompleteUntil(
+    public func historyCompleteUntil(
         _ prefix: Span<UInt8>, in database: Int, slots: SlotRange, after start: UInt64
     ) -> Int64? {
         var position = start
@@ -117,7 +117,7 @@ extension RetainedChanges {
     }
 
     /// `read` for the inherited records and the group's own. It examines about twice as much at most.
-    func readHistory(
+    public func readHistory(
         _ prefix: Span<UInt8>, in database: Int, slots: SlotRange, after start: UInt64,
         _ body: (borrowing Record) -> Bool
     ) -> UInt64 {

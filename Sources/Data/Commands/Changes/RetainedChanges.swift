@@ -1,5 +1,5 @@
 public import Bytes
-public import Cluster
+public import Slots
 public import Store
 
 /// A group's recent changes of watched keys, in order: what `SKEIN.CHANGES` reads.
@@ -48,13 +48,13 @@ public struct RetainedChanges: Sendable {
         var until: Int64 = 0
     }
 
-    struct Record: ~Escapable {
-        let revision: UInt64
-        let event: Span<UInt8>
+    public struct Record: ~Escapable {
+        public let revision: UInt64
+        public let event: Span<UInt8>
         /// Empty if `hasKey` is false: the event concerns any key.
-        let key: Span<UInt8>
-        let value: Span<UInt8>
-        let hasKey, hasValue: Bool
+        public let key: Span<UInt8>
+        public let value: Span<UInt8>
+        public let hasKey, hasValue: Bool
 
         @_lifetime(copy event, copy key, copy value)
         init(
@@ -89,7 +89,7 @@ public struct RetainedChanges: Sendable {
     // MARK: Interests
 
     /// Begins or renews an interest, for a quarter longer than `milliseconds`.
-    mutating func retain(
+    public mutating func retain(
         _ prefix: Span<UInt8>, in database: Int, milliseconds: Int64, bytes: Int, now: Int64
     ) {
         limits = (milliseconds, bytes)

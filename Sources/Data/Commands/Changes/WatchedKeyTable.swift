@@ -167,11 +167,11 @@ public final class WatchedKeyTable {
         }
     }
 
-    func noteFlush(of database: Int, isSpeculative: Bool) {
+    public func noteFlush(of database: Int, isSpeculative: Bool) {
         if isSpeculative { speculation?.namesAll = true } else { flushedAt[database] = entry }
     }
 
-    func noteSwap(of database: Int, isSpeculative: Bool) {
+    public func noteSwap(of database: Int, isSpeculative: Bool) {
         if isSpeculative { speculation?.namesAll = true } else { swappedAt[database] = entry }
     }
 }

@@ -1,6 +1,6 @@
 public import Bytes
-public import Cluster
 public import RESP
+public import Slots
 public import Store
 
 /// The scripts and function libraries of a group: part of its replicated state.

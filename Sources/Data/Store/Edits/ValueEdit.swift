@@ -7,9 +7,9 @@ public enum ValueEdit: Sendable {
     case bytes(Range<Int>, old: [UInt8])
     case list(ListEdit)
     case stream(StreamEdit)
-    case filter(FilterEdit)
-    /// The JSON command that repeats the change, with its arguments after the key.
-    case document(String, [[UInt8]])
+    /// For a feature's value type: the command that repeats the change, with its arguments after the key. If it `overwrites`,
+    /// a payload that is being written in pieces must start over.
+    case command(String, [[UInt8]], overwrites: Bool = false)
 }
 
 /// What a hash has for a field, or a sorted set for a member.
@@ -29,13 +29,6 @@ public enum ListEdit: Sendable {
     case kept(Range<Int>)
     /// The first or the last elements of their kind were removed.
     case removed([UInt8], at: [Int], areLast: Bool)
-}
-
-/// A change of a Bloom filter.
-public enum FilterEdit: Sendable {
-    /// The item was absent before.
-    case added([UInt8])
-    case loaded([UInt8], cursor: Int)
 }
 
 /// A change of a stream.

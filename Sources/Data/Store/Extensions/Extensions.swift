@@ -65,6 +65,9 @@ extension Keyspace {
     /// The parts' share of `memoryBytes`.
     public var partsBytes: Int { extensions.parts.reduce(0) { $0 + $1.byteCount } }
 
+    /// The sum of `StatePart.keyCount`.
+    public var partsKeyCount: Int { extensions.parts.reduce(0) { $0 + $1.keyCount } }
+
     /// The earliest `StatePart.deadline`.
     public var partsDeadline: Int64? {
         var earliest: Int64?
@@ -97,5 +100,19 @@ extension Keyspace {
     public mutating func replace(_ part: any StatePart) {
         let at = extensions.position(ofRegistered: type(of: part))
         core.state.extensions.parts[at] = part
+    }
+}
+
+extension Extensions {
+    /// The name for TYPE.
+    public func name(of kind: ValueKind) -> StaticString {
+        switch kind {
+        case .string: "string"
+        case .list: "list"
+        case .hash: "hash"
+        case .set: "set"
+        case .sortedSet: "zset"
+        default: valueType(of: kind)?.name ?? "none"
+        }
     }
 }

@@ -1,5 +1,5 @@
 public import Bytes
-public import Cluster
+public import Slots
 public import Tiering
 
 /// A part of a group's replicated state other than its keys. Only logged commands and entries change it.
@@ -54,10 +54,18 @@ public protocol StatePart {
     func sweep(_ sweep: inout Sweep, into tier: ColdTier) -> Bool
     /// The bytes that it has there. O(1).
     var coldByteCount: Int { get }
+    /// The number of keys of its own, which backups report with the others.
+    var keyCount: Int { get }
+    /// Makes the rest of a body cost no memory for values. It is still verified, but the part is good for nothing else then.
+    func discardFurtherValues()
+    /// Nil while it needs none.
+    func makeDerivedState() -> (any DerivedState)?
 }
 
-/// What log entries other than commands mean to a part.
+/// What log entries other than a feature's own commands mean to its part.
 public enum PartEvent {
+    /// Database 0 was flushed in the group whose slots begin with `firstSlot`.
+    case flushed(firstSlot: HashSlot?, logTime: Int64)
     /// A leader has begun its term.
     case elected
     /// The group was rebuilt from a backup or from a minority, so acknowledged writes may be lost.
@@ -101,4 +109,7 @@ extension StatePart {
     public func handle(_ event: PartEvent) {}
     public func sweep(_ sweep: inout Sweep, into tier: ColdTier) -> Bool { true }
     public var coldByteCount: Int { 0 }
+    public var keyCount: Int { 0 }
+    public func discardFurtherValues() {}
+    public func makeDerivedState() -> (any DerivedState)? { nil }
 }

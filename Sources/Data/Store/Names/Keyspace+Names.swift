@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Cluster
+internal import Slots
 
 /// Reading keys by the order of their names (`NameIndex`). Dead ones are included.
 extension Keyspace {

@@ -1,4 +1,4 @@
-internal import Configuration
+internal import Settings
 internal import UV
 
 /// The parsed addresses of the `bind` directive.

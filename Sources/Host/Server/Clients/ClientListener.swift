@@ -1,7 +1,8 @@
 internal import Bytes
-internal import Configuration
+internal import DataFiles
 internal import Engine
 internal import NodeCore
+internal import Settings
 internal import UV
 
 /// A port for clients.

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import DataFiles
 internal import Engine
 internal import NodeCore
 internal import UV

@@ -1,3 +1,4 @@
+internal import DataFiles
 internal import NodeCore
 internal import UV
 

@@ -1,8 +1,8 @@
 internal import Bytes
-internal import Configuration
 internal import Engine
 internal import NodeCore
 internal import Raft
+internal import Settings
 internal import UV
 
 /// Asks the members that `join` names to take this node into their cluster, one after the other, until it is a member.

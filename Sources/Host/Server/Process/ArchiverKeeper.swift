@@ -1,6 +1,6 @@
-internal import Configuration
 internal import Logging
 internal import NodeCore
+internal import Settings
 internal import UV
 
 /// Keeps `skein archive run`, or a standby's `skein archive follow`, running while this node is the one to host it.

@@ -1,6 +1,7 @@
 public import Bytes
+internal import DataFiles
 internal import Glibc
-internal import JSONValue
+internal import JSONCoding
 public import Logging
 internal import NodeCore
 internal import Synchronization

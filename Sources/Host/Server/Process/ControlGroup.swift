@@ -1,3 +1,5 @@
+internal import DataFiles
+
 /// The limits of the process's control group, set by containers and service managers.
 enum ControlGroup {
     /// The lowest memory limit of the group and its ancestors, in bytes, from cgroup version 2 or

@@ -1,8 +1,9 @@
-internal import Configuration
+internal import DataFiles
 internal import Glibc
+internal import Settings
 
 /// Raises the process's limit of open files to what `maxclients` needs.
-enum DescriptorLimit {
+public enum DescriptorLimit {
     enum Outcome: Equatable {
         case sufficient
         case raised(to: Int)

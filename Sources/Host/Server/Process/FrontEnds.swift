@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Configuration
 internal import Logging
+internal import Settings
 internal import UV
 
 /// The processes that translate other protocols for a node: the HTTP gateway and the etcd front end.

@@ -1,7 +1,8 @@
 internal import Bytes
-internal import Configuration
+internal import DataFiles
 internal import Glibc
 internal import Logging
+internal import Settings
 internal import UV
 
 /// Runs `skein-gateway`, as the HTTP gateway or as the etcd front end, and starts it again whenever it ends.

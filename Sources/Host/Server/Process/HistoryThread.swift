@@ -1,3 +1,4 @@
+internal import DataFiles
 internal import Glibc
 internal import Logging
 internal import UV

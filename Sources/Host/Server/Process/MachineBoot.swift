@@ -1,3 +1,5 @@
+internal import DataFiles
+
 /// Identifies the machine's current boot, so that a later start can tell whether the kernel that
 /// held its unsynced writes is still running.
 enum MachineBoot {

@@ -1,6 +1,7 @@
 internal import CSkein
-internal import Configuration
+internal import Directives
 internal import Glibc
+internal import Settings
 
 /// The process's command line arguments, without the program name.
 public func processArguments() -> [String] {

@@ -1,6 +1,7 @@
-internal import Configuration
 internal import Cryptography
+internal import DataFiles
 internal import Glibc
+internal import Settings
 internal import UV
 
 /// The node's secrets and certificates, as last read from their files.

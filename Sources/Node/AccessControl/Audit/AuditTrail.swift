@@ -1,10 +1,9 @@
 public import Access
 internal import Bytes
 public import Commands
-internal import Configuration
 public import NodeCore
 public import RESP
-internal import Tenants
+internal import Settings
 
 /// Composes the lines of the audit log: docs/security.md describes them.
 public struct AuditTrail {
@@ -130,8 +129,11 @@ public struct AuditTrail {
             else { return }
             return record(inner, carried, result: result, of: client, context)
         }
-        // The etcd front end sends several heartbeats a second.
-        if case .node(.proxy) = spec.scope, request.matches(2, "etcd") { return }
+        if case .node(.proxy) = spec.scope {
+            for namespace in CommandTable.namespaces where request.matches(2, namespace.heartbeat) {
+                return
+            }
+        }
         // The node's own archiver polls all the time, and can only read.
         if client.user == Login.archiverUser.name { return }
         // A standby's follower only repeats what the primary has audited.
@@ -160,8 +162,10 @@ public struct AuditTrail {
                 words.append(isSecret ? "\"(redacted)\"" : Self.json(word, limit: limit))
                 bytesLeft -= word.count + 1
             }
-        } else if spec.isEtcd, case .keyed = spec.scope {
-            words = Self.tenantKeys(of: request, spec)
+        } else if let namespace = spec.namespace, case .keyed = spec.scope {
+            words = namespace.auditedKeys(
+                of: request, spec, countMax: Self.wordsMax, bytesMax: Self.wordBytesMax
+            ).map { Self.json($0) }
         } else {
             spec.keys.forEachKey(of: request) {
                 if words.count < Self.wordsMax {
@@ -177,21 +181,6 @@ public struct AuditTrail {
                 ("argc", "\(request.count)"),
                 (isAdministrative ? "args" : "keys", "[" + words.joined(separator: ",") + "]"),
             ], of: client, context)
-    }
-
-    /// The etcd keys that a request may use, in JSON, written ones first. A range is `first..end`.
-    private static func tenantKeys(of request: Request, _ spec: CommandSpec) -> [String] {
-        let tenant = request[2].extracting(first: wordBytesMax).copied
-        let accesses = Etcd.accesses(of: request, spec) ?? []
-        var words: [String] = []
-        for access in accesses.filter(\.writes) + accesses where words.count < wordsMax {
-            guard let range = access.range else { continue }
-            var name = TenantRights.name(of: range.start, in: tenant)
-            if range.end != range.start + [0] { name += Word("..".utf8) + (range.end ?? []) }
-            let word = json(name)
-            if !words.contains(word) { words.append(word) }
-        }
-        return words.isEmpty ? [json(TenantRights.name(of: [], in: tenant))] : words
     }
 
     /// Whether a script's calls of the command with this id must be passed to `record`.

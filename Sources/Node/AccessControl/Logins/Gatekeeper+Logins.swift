@@ -1,8 +1,8 @@
 public import Access
 public import Bytes
-internal import Configuration
 internal import Cryptography
 public import NodeCore
+internal import Settings
 
 /// How a connection gets, keeps and loses its user.
 extension Gatekeeper {

@@ -1,10 +1,10 @@
 public import Access
 public import Bytes
 public import Commands
-internal import Configuration
 internal import Cryptography
 public import NodeCore
 public import RESP
+internal import Settings
 
 /// Who a client is.
 public struct Login {
@@ -108,7 +108,7 @@ public struct Login {
         case .node(.archive): true
         case .node(.ask): request.matches(2, "skein.archive")
         case .node(.client(.tracking)): request.matches(2, "on")
-        default: spec.id == Etcd.waitID || mayBlock && spec.mayWait(request)
+        default: spec.traits.contains(.deferred) || mayBlock && spec.mayWait(request)
         }
     }
 

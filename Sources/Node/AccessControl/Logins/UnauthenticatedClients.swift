@@ -1,8 +1,8 @@
 internal import Access
 internal import Bytes
-internal import Configuration
 internal import DequeModule
 public import NodeCore
+internal import Settings
 
 /// The connections that have no user. Anybody can open them, so their number and their memory are limited.
 public struct UnauthenticatedClients {

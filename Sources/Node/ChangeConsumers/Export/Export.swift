@@ -1,12 +1,14 @@
 public import Bytes
 internal import Cluster
 internal import Commands
-internal import Configuration
 internal import DequeModule
 public import NodeCore
+internal import RDB
 internal import RESP
 internal import Raft
 public import Routing
+internal import Settings
+internal import Slots
 internal import Store
 
 /// Serves SYNC or PSYNC: to `redis-cli --rdb`, or to a redis-server that follows the cluster with REPLICAOF.

@@ -1,11 +1,11 @@
 internal import Access
 internal import Bytes
 public import Commands
-internal import Configuration
 public import NodeCore
 internal import PubSub
 public import RESP
 internal import Replication
+internal import Settings
 
 /// Client-side caching: which of this node's clients may have cached which keys, and their invalidations.
 ///
@@ -110,8 +110,8 @@ public struct Tracker {
             else { return }
             return note(command, carried, of: client, nextTicket: nextTicket)
         }
-        // A tenant's name is no key, nor is a cursor.
-        guard !spec.isEtcd else { return }
+        // The name of a namespace is not a key, nor is a cursor.
+        guard !spec.hasOwnNamespace else { return }
         if case .everyGroup(.scan) = spec.scope { return }
         let isRead = spec.flags.contains(.readonly)
         if spec.isWrite, !isRead, !spec.runsScript, !readers.isEmpty {

@@ -1,5 +1,5 @@
 internal import Bytes
-public import ClientTasks
+public import CommandTasks
 public import NodeCore
 
 /// The clients that wait in `SKEIN.CHANGES`. They share one `ChangeFollower`, so an idle watcher costs the groups next to nothing.

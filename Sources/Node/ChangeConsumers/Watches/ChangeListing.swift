@@ -1,11 +1,12 @@
 public import Bytes
-public import ClientTasks
 internal import Cluster
+public import CommandTasks
 internal import Commands
-internal import Configuration
 public import NodeCore
 public import RESP
 internal import Raft
+internal import Settings
+internal import Slots
 
 /// `SKEIN.CHANGES prefix [AFTER cursor] [COUNT count] [BLOCK milliseconds]`: reads the `RetainedChanges` of all groups.
 ///
@@ -13,7 +14,7 @@ internal import Raft
 ///     change = [event, key, value, revision, cursor after it, first slot, last slot]
 ///
 /// The node keeps nothing between two calls. Without a cursor it begins a watch, and returns no changes.
-public struct ChangeListing: ClientTask {
+public struct ChangeListing: CommandTask {
     private static let countMax: Int64 = 1000
     private static let blockMillisecondsMax: Int64 = 60_000
 

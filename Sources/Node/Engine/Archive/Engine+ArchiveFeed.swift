@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Cluster
 internal import Groups
-internal import NodeCore
+public import NodeCore
 internal import PeerProtocol
-internal import RESP
+public import RESP
 internal import Raft
 internal import Replication
 internal import Snapshot
@@ -19,7 +19,9 @@ internal import Snapshot
 ///
 /// None of them waits, so that all can reach other nodes through SKEIN.ASK. While the disk is read, the reply is `+PENDING`.
 extension Engine {
-    mutating func feedArchiver(_ request: NodeRequest, to writer: inout ReplyWriter) {
+    @_spi(Admin) public mutating func feedArchiver(
+        _ request: NodeRequest, to writer: inout ReplyWriter
+    ) {
         if let reason = context.whyNoMember { return writer.error(text: "CLUSTERDOWN \(reason)") }
         switch (request.word(1), request.count) {
         case ("state", 2): writeClusterState(to: &writer)

@@ -1,23 +1,25 @@
-internal import Bytes
-internal import Configuration
+public import Bytes
 internal import Groups
-internal import NodeCore
+public import NodeCore
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// What a node knows about the archive while `archive-url` is set.
-struct ArchiveWatch {
+@_spi(Admin) public struct ArchiveWatch {
     /// From this lag on the node warns, and no longer keeps its log for the archiver.
-    static let lagMax = Interval.seconds(15)
+    public static let lagMax = Interval.seconds(15)
     /// An error's text may change with each attempt, so errors are logged at most this often.
     static let errorInterval = Interval.seconds(60)
 
-    var meter: ArchiveLag
+    public var meter: ArchiveLag
     var isLagging = false
     var logsErrorAt = Instant(nanoseconds: .min)
 
+    public init(meter: ArchiveLag) { self.meter = meter }
+
     /// Why the archive makes no progress; empty if no reason is known.
-    func problem(now: Instant) -> String {
+    public func problem(now: Instant) -> String {
         now - meter.reportedAt >= Self.lagMax && meter.progress.error.isEmpty
             ? "the archiver does not report" : meter.progress.error
     }
@@ -62,7 +64,7 @@ extension Engine {
     }
 
     /// By group, how far the archive must reach to have all changes that this node has applied.
-    var archivableCommits: [UInt32: UInt64] {
+    @_spi(Admin) public var archivableCommits: [UInt32: UInt64] {
         var commits: [UInt32: UInt64] = [:]
         for group in groups.replicas.ids.data {
             commits[group.raw] = groups.replicas[group].lastAppliedChange

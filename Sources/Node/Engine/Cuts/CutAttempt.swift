@@ -1,7 +1,7 @@
 internal import Bytes
-internal import Configuration
 internal import NodeCore
 internal import Raft
+internal import Settings
 
 /// One attempt to take a cut, at its coordinator. Each round begins when all participants have replied to the one before.
 struct CutAttempt {

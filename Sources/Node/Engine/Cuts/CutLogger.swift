@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// Takes the archive's cuts, one at a time, and logs them in the system group. It lives for one term of that group's
 /// leader, so the positions in the log never decrease.

@@ -1,21 +1,21 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import Raft
+internal import Settings
 
 /// A node's roles in consistent cuts (`Cut`). `Engine+Cuts` runs them, and carries their messages.
 ///
 ///     FlushLabels --wanted--> CutLogger --+
 ///                                         +--> CutAttempt --probe, hold, confirm--> CutParticipant
 ///     SKEIN.SNAPSHOT MARK --> BackupCut --+
-struct Cuts {
-    struct Counts {
+@_spi(Admin) public struct Cuts {
+    public struct Counts {
         /// This node's attempts for the archive.
-        var taken = 0
-        var failed = 0
+        public var taken = 0
+        public var failed = 0
         /// Flushes that went ahead without a cut.
-        var missed = 0
+        public var missed = 0
     }
 
     /// How soon a request is repeated, or a cut that could not begin is tried again.
@@ -31,7 +31,7 @@ struct Cuts {
     /// What has arrived in this turn, and what is to be sent at its end.
     var inbox: CutMail = []
     var outbox: CutMail = []
-    var counts = Counts()
+    public var counts = Counts()
 
     var isIdle: Bool {
         inbox.isEmpty && outbox.isEmpty && participant.isIdle && labels.isIdle && logger == nil

@@ -1,7 +1,5 @@
 internal import Bytes
-internal import Clients
 internal import Commands
-internal import Configuration
 internal import Groups
 internal import NodeCore
 internal import PeerProtocol
@@ -9,6 +7,8 @@ internal import Peers
 internal import RESP
 public import Raft
 internal import Replication
+internal import Sessions
+internal import Settings
 
 /// Runs the roles of `Cuts`, and the commands that wait for them.
 extension Engine {

@@ -1,7 +1,7 @@
 internal import Bytes
-internal import Configuration
 internal import NodeCore
 internal import Raft
+internal import Settings
 
 /// This node's FLUSHALL and FLUSHDB commands that wait for a cut before them, and those that went ahead without one.
 struct FlushLabels {

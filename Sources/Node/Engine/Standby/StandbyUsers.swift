@@ -1,18 +1,18 @@
-internal import Access
+public import Access
 internal import Bytes
 
 /// A standby's users, and which of them came from the primary.
 ///
 /// If the primary requires a login, its users replace all others. If it does not, it must neither open the standby nor lock out
 /// its operator. So the users that were defined or changed on the standby stay as they are.
-struct StandbyUsers {
+@_spi(Admin) public struct StandbyUsers {
     private static let fingerprintBytes = 4
 
-    private(set) var table: UserTable
+    public private(set) var table: UserTable
     /// The fingerprints of the users as they were last adopted, one after the other. This is stored in the cluster's settings.
-    private(set) var adopted: [UInt8]
+    public private(set) var adopted: [UInt8]
 
-    mutating func adopt(_ primary: UserTable) throws(AccessError) {
+    public mutating func adopt(_ primary: UserTable) throws(AccessError) {
         let own = primary.anonymous == nil ? [] : ownUsers
         var offered = primary
         if let kept = own.first(where: { $0.name == User.defaultName }),

@@ -7,6 +7,7 @@ public import Peers
 internal import RESP
 public import Raft
 internal import Replication
+internal import Slots
 internal import Store
 
 /// The replicas' side of follower reads: read indexes, the reads of nodes without a replica, and their metering.

@@ -1,11 +1,13 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
+internal import Planning
 public import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 
 /// Automatic splits (`RangePlan`). A group's leader suggests a split, since only it knows when the group is ready. The system
 /// group's leader logs the split unless the group limit is reached, which only it can check reliably.

@@ -1,12 +1,13 @@
 internal import Bytes
 public import Cluster
 internal import Commands
-internal import Configuration
 public import NodeCore
 internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 internal import Store
 
 /// How a node obtains its replica of the system group.
@@ -312,6 +313,5 @@ extension Groups {
             replicas[group].state.context.keyspace.isImaging
                 == (isImaged && !replicas[group].isWitness),
             "\(group) keeps old values for no snapshot")
-
     }
 }

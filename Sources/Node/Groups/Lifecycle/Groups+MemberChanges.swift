@@ -140,8 +140,8 @@ extension Groups {
     ) -> Bool {
         if replicas[group].core.isTransferring { return true }
         let moment = context.moment
-        func isIndexing(_ node: NodeID) -> Bool { moment.liveness.isIndexing(node) }
-        for heir in wanted.filter({ !isIndexing($0) }) + wanted.filter(isIndexing)
+        func isWarmingUp(_ node: NodeID) -> Bool { moment.liveness.isWarmingUp(node) }
+        for heir in wanted.filter({ !isWarmingUp($0) }) + wanted.filter(isWarmingUp)
         where replicas[group].core.members.voters.contains(heir) && peers.isLinked(heir) {
             guard replicas[group].transferLeadership(to: heir, moment) else { continue }
             context.log(

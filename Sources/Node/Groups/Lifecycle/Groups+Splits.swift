@@ -1,11 +1,12 @@
 internal import Bytes
-public import Cluster
-internal import Configuration
+internal import Cluster
 public import NodeCore
 internal import PeerProtocol
 public import Peers
 public import Raft
 public import Replication
+internal import Settings
+public import Slots
 
 /// Splits groups: see `Splitting.swift` in `Cluster` for the steps.
 ///

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import NodeCore
 internal import Raft
+internal import Slots
 
 /// A node's in-memory state for splits in progress.
 struct Splits {

@@ -1,12 +1,13 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
 internal import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 
 /// Each leader measures its groups once a second. It reports to all nodes when it becomes leader, and whenever a metric
 /// changes significantly, so an idle group causes no traffic. Only `KeyAffinity` is logged.

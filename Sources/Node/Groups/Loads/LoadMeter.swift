@@ -3,6 +3,7 @@ internal import Cluster
 internal import PeerProtocol
 internal import Raft
 internal import Replication
+internal import Slots
 internal import Store
 
 /// Measures a group for as long as this node leads it in one term, and with the same slots.

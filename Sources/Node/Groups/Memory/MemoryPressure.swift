@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Commands
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import Peers
 internal import Raft
 internal import Replication
+internal import Settings
 internal import Store
 
 /// Keeps this node's keys below `maxmemory` by asking the leaders of its groups to evict.

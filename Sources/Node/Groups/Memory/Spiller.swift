@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Commands
-internal import Configuration
 internal import NodeCore
 internal import Raft
 internal import Replication
+internal import Settings
 internal import Store
 internal import Tiering
 

@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import Peers
 internal import Raft
 internal import Replication
+internal import Settings
 internal import Snapshot
 
 /// The end of a merge: the system group's leader drops the parents from the map, and each node then deletes them.

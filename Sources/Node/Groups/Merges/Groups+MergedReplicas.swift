@@ -5,6 +5,7 @@ internal import PeerProtocol
 internal import Peers
 internal import Raft
 internal import Replication
+internal import Slots
 
 /// How a node gets its replica of a merged group.
 ///

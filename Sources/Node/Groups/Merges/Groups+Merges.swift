@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import Peers
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// The leaders' steps of a merge: see `Merging.swift` in `Cluster`.
 ///

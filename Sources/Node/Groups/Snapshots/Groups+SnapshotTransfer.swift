@@ -1,12 +1,14 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
-internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import Peers
+internal import Planning
 internal import Raft
 internal import Replication
+internal import Settings
+internal import Slots
 internal import Snapshot
 internal import Store
 

@@ -1,12 +1,12 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
+internal import Settings
 public import Snapshot
 internal import Store
 internal import WAL

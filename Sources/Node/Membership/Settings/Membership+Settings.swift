@@ -1,12 +1,13 @@
 internal import Access
 internal import Bytes
 internal import Cluster
-internal import Configuration
+internal import Directives
 public import NodeCore
 internal import PeerProtocol
 public import Peers
 internal import Raft
 internal import Replication
+internal import Settings
 
 /// The cluster-wide directives and the ACL users. They are part of the map, so every node keeps them durably, and gets them from
 /// the system group's log or from any peer. A node that adopts a new version sends the map to the peers that lack it, and then

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
+internal import Settings
 
 /// This node's changes of the cluster's settings that are in progress. A change is a compare-and-set on the settings' version,
 /// so the command behind it is computed again if another node's came first.

@@ -112,7 +112,7 @@ public struct MemoryLimits {
     }
 
     /// Whether secondary indexes may grow. They may go a little beyond what writes may, so that they can catch up with those.
-    public var hasSpaceForIndexes: Bool {
+    public var hasSpaceForDerivedState: Bool {
         own.processBytes == 0
             || keyBytes < Self.capacity(ofProcess: own.processBytes) + own.processBytes / 32
     }

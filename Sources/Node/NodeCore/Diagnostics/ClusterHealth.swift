@@ -1,7 +1,7 @@
 public import Cluster
-internal import Configuration
 public import Raft
 internal import Replication
+internal import Settings
 
 /// Whether a cluster serves all of its keys, and whether all replicas are up: the reply to SKEIN.HEALTH.
 public enum HealthVerdict: String, Sendable {

@@ -1,8 +1,8 @@
 public import Bytes
 internal import Commands
-public import Configuration
 public import DequeModule
 public import RESP
+public import Settings
 
 /// The slow commands of this node's clients, and those with large requests or replies: SLOWLOG and COMMANDLOG.
 ///

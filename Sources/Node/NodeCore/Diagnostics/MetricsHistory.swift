@@ -5,6 +5,7 @@ internal import DequeModule
 public import RESP
 internal import Raft
 internal import Replication
+internal import Slots
 internal import Store
 
 /// This node's load: SKEIN.METRICS. It has a sample for each second of the last five minutes, and one for each minute of the

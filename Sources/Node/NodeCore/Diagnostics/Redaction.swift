@@ -1,7 +1,9 @@
+internal import Access
 internal import Bytes
 internal import Commands
-internal import Configuration
+internal import Directives
 public import RESP
+internal import Settings
 
 /// Finds the arguments that MONITOR, the slow log and the audit log must not show.
 ///
@@ -61,7 +63,9 @@ public enum Redaction {
             return Array(arguments)
         }
         if request.matches(0, "skein.standby") { return Array(arguments.dropFirst()) }
-        if request.matches(0, "skein.etcd") { return Etcd.valuePositions(in: request) }
+        if let namespace = CommandTable.lookup(request[0])?.namespace {
+            return namespace.valuePositions(in: request)
+        }
         if request.matches(0, "hello") { return secrets(inHello: request) }
         if request.matches(0, "migrate") { return secrets(inMigrate: request) }
         if request.matches(0, "config"), request.matches(1, "set") {

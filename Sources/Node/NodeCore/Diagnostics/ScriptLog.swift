@@ -1,7 +1,7 @@
 internal import Bytes
 public import Commands
-internal import Configuration
 public import Raft
+internal import Settings
 
 /// Rate-limits script output to the diagnostic log, so that it cannot drown out the lines that operators need.
 struct ScriptLog {

@@ -1,7 +1,7 @@
 public import Bytes
-public import Configuration
 public import PeerProtocol
 public import Raft
+public import Settings
 
 /// The node's history, as recorded in its directory.
 public struct NodeHistory {

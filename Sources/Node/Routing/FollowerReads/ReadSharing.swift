@@ -1,7 +1,7 @@
 internal import Bytes
-internal import Configuration
 internal import NodeCore
 internal import Raft
+internal import Settings
 
 /// Whether a route's reads go to a follower instead of the leader, and to which.
 struct ReadSharing {

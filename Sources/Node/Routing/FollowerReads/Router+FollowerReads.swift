@@ -1,11 +1,11 @@
 internal import Bytes
-internal import Configuration
 internal import Coordination
 public import NodeCore
 internal import PeerProtocol
 internal import Peers
 public import Raft
 public import Replication
+internal import Settings
 
 // Spreads linearizable reads over a group's replicas (`follower-reads`). A node that has the keys reads them itself. Any
 // other node has a *partner* among the replicas, which adds its reads to its own. Either waits for a read index

@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 public import NodeCore
 public import PeerProtocol
 internal import Peers
 public import Raft
 internal import Replication
+internal import Settings
 
 // Sends the stale reads that this node cannot serve to the nearest replica, each with its `ReadDemand`. The replica checks
 // the demand (`Groups+NearReads`), so the choice affects only speed and availability.

@@ -1,14 +1,15 @@
 public import Access
 public import Bytes
-public import Cluster
+internal import Cluster
 public import Commands
-internal import Configuration
 public import Coordination
 public import NodeCore
 public import PeerProtocol
 public import RESP
 public import Raft
 public import Replication
+internal import Settings
+public import Slots
 
 /// Cross-group transactions go to the `Coordinator`, whose two-phase commit steps are routed like any other command.
 extension Router {

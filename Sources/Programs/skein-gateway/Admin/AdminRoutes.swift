@@ -2,7 +2,7 @@ import Administration
 import Foundation
 import HTTPTypes
 import Hummingbird
-import JSONValue
+import JSONCoding
 import Skein
 
 /// `/api/admin/`: `ClusterAdmin` over HTTP, with the caller's login. docs/openapi.yaml describes the requests.

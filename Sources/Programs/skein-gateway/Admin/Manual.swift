@@ -1,5 +1,5 @@
 import CConsole
-import JSONValue
+import JSONCoding
 
 /// The directives' descriptions and defaults, from the copy of conf/skein.conf that is built into the gateway.
 /// `ManualTests` verifies that the file has every directive of the server, with its default.

@@ -2,7 +2,7 @@ import Administration
 import Foundation
 import HTTPTypes
 import Hummingbird
-import JSONValue
+import JSONCoding
 import Logging
 import NIOConcurrencyHelpers
 import Skein

@@ -1,7 +1,7 @@
 import CConsole
 import HTTPTypes
 import Hummingbird
-import JSONValue
+import JSONCoding
 import NIOCore
 import Skein
 

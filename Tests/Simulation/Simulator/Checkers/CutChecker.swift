@@ -1,5 +1,6 @@
 internal import Cluster
 internal import Raft
+internal import Slots
 
 /// Checks each cut against the true order of events, as seen after every turn of every node:
 ///

@@ -1,7 +1,8 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import NodeCore
+internal import Settings
+internal import Slots
 
 /// Short runs of `EtcdWorkload`, each with crashes, partitions, splits, merges, moves, snapshots and tiering.
 public struct EtcdSuite {

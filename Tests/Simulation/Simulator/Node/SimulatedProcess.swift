@@ -1,14 +1,17 @@
 internal import Bytes
 internal import Cluster
-internal import Configuration
 internal import DequeModule
 internal import Engine
+internal import NodeAdmin
 internal import NodeCore
 internal import PeerProtocol
 internal import Raft
+internal import Settings
 internal import Snapshot
 internal import Tiering
 internal import WAL
+
+@testable import Directives
 
 /// One run of the server on a simulated node. Only this part of the simulator runs the engine.
 ///
@@ -137,7 +140,8 @@ final class SimulatedProcess {
             drift: configuration.leaseDrift, busyLimit: configuration.busyLimit,
             diskStallLimit: configuration.diskStallLimit, now: now.boot)
         let engine = try Engine(
-            configuration: configuration, recovered: recovered, snapshots: listing.snapshots,
+            configuration: configuration, admin: AdminCommands.self, recovered: recovered,
+            snapshots: listing.snapshots,
             seed: node.random.next(), machine: node.machine, now: now, liveness: liveness,
             tier: tier, limits: options.limits, versions: Hello.versions.lowerBound...node.version)
         let process = SimulatedProcess(

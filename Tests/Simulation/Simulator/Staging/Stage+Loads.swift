@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Cluster
 internal import RESP
+internal import Slots
 
 /// Makes groups large or busy, and watches what the cluster does about it. Client 1 must be connected.
 extension Stage {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import Slots
 
 /// Merges groups as an operator would, on the nodes' own consoles. No client is used.
 extension Stage {

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Cluster
 internal import Raft
+internal import Slots
 internal import Snapshot
 
 /// Groups come and go: the operator's splits and merges, and what must be left of them in the end.

@@ -1,6 +1,7 @@
 public import Bytes
 internal import Cluster
 internal import NodeCore
+internal import Slots
 
 /// How fast healed majorities elected leaders.
 public struct CoreProgress: Equatable, Sendable {

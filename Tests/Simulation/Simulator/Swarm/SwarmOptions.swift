@@ -1,7 +1,7 @@
 public import Bytes
-internal import Configuration
 internal import Engine
 internal import NodeCore
+internal import Settings
 
 /// Everything that differs between runs, drawn from the seed. A run has a few options at their
 /// extremes rather than all at their average (swarm testing, Groce et al. 2012).

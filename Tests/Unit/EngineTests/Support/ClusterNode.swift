@@ -1,7 +1,8 @@
 import Bytes
-import Configuration
 import Engine
+import NodeAdmin
 import Raft
+import Settings
 import Snapshot
 import WAL
 
@@ -61,7 +62,7 @@ final class ClusterNode {
             drift: configuration.leaseDrift, busyLimit: configuration.busyLimit,
             diskStallLimit: configuration.diskStallLimit, now: now.boot)
         let engine = try Engine(
-            configuration: configuration, recovered: recovered,
+            configuration: configuration, admin: AdminCommands.self, recovered: recovered,
             snapshots: try executor.list().snapshots,
             seed: seed &+ UInt64(index + 1) &* 1_000_003 &+ starts, machine: machine, now: now,
             liveness: liveness, versions: versions)

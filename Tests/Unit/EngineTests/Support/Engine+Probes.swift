@@ -1,8 +1,9 @@
 import Bytes
 import Cluster
 import Raft
+import Slots
 
-@testable import Engine
+@_spi(Admin) @testable import Engine
 @testable import Groups
 @testable import Membership
 @testable import NodeCore

@@ -1,7 +1,8 @@
 import Bytes
-import Configuration
 import Engine
+import NodeAdmin
 import Raft
+import Settings
 import WAL
 
 @testable import NodeCore
@@ -28,7 +29,8 @@ final class SingleNode {
             busyLimit: configuration.busyLimit, diskStallLimit: configuration.diskStallLimit,
             now: now.boot)
         engine = try Engine(
-            configuration: configuration, recovered: recovered, seed: 7, now: now,
+            configuration: configuration, admin: AdminCommands.self, recovered: recovered, seed: 7,
+            now: now,
             liveness: liveness, limits: limits)
         for _ in 0..<turns { turn() }
     }

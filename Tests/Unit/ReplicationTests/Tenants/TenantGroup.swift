@@ -3,6 +3,7 @@ import Cluster
 import Commands
 import RESP
 import Raft
+import Slots
 import Store
 import Tenants
 import Tiering

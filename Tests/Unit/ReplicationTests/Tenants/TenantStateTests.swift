@@ -4,6 +4,7 @@ import Commands
 import RESP
 import Raft
 import Simulator
+import Slots
 import Store
 import Tenants
 import Testing

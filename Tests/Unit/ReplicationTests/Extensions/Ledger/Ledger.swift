@@ -1,5 +1,6 @@
 import Bytes
 import Cluster
+import Slots
 import Store
 
 /// A part of the state that only the tests know: bytes that belong to slots, and move with them.

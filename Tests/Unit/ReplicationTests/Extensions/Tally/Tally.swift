@@ -2,6 +2,7 @@ import Bytes
 import Store
 
 @testable import Commands
+@testable import RDB
 
 /// A value type that only the tests know: a set of names, and how often one was added.
 struct Tally: ~Copyable {

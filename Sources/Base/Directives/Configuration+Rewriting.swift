@@ -1,0 +1,64 @@
+internal import Bytes
+public import Settings
+
+// CONFIG REWRITE.
+
+extension Configuration {
+    /// Changes the text of a configuration file so that it yields this configuration. Comments, the order, and lines whose
+    /// values are right already stay as they are.
+    ///
+    /// - Parameters:
+    ///   - current: what `text` yields now, with the files that it includes.
+    ///   - users: for each user, the name and the rules; nil to leave the `user` lines alone.
+    public func rewriting(_ text: String, of current: Configuration, users: [[[UInt8]]]?) -> String
+    {
+        var lines = text.utf8.split(separator: 0x0A, omittingEmptySubsequences: false).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+        if lines.last == "" { lines.removeLast() }
+        func name(of line: String) -> String {
+            let word = Self.words(of: line)[0].asciiLowercased()
+            return Directive.named(word)?.mainName ?? word
+        }
+        func replace(_ directive: String, with new: [String]) {
+            let last = lines.lastIndex { name(of: $0) == directive }
+            // An included file could override a line in front of it.
+            let isInPlace =
+                last.map { !lines[$0...].contains { name(of: $0) == "include" } } ?? false
+            let (before, after) = (
+                lines[..<(isInPlace ? last! : lines.count)], isInPlace ? lines[(last! + 1)...] : []
+            )
+            lines = before.filter { name(of: $0) != directive } + new + after
+        }
+        for directive in Directive.all
+        where directive.name == directive.mainName && directive.name != "acl-reset"
+            && directive.read(self) != directive.read(current)
+        {
+            let value = directive.read(self)
+            let words = directive.takesWords ? Self.words(of: value) : [value]
+            // The line must not add to those of an included file.
+            let resets = directive.accumulates && lines.contains { name(of: $0) == "include" }
+            replace(
+                directive.name,
+                with: (resets ? [directive.name + " \"\""] : []) + [
+                    ([directive.name] + words.map { Self.quoted(Array($0.utf8)) }).joined(
+                        separator: " ")
+                ])
+        }
+        if let users {
+            replace(
+                "user", with: users.map { (["user"] + $0.map(Self.quoted)).joined(separator: " ") })
+        }
+        return lines.map { $0 + "\n" }.joined()
+    }
+
+    private static func quoted(_ word: [UInt8]) -> String {
+        func isPlain(_ byte: UInt8) -> Bool { 0x20..<0x7F ~= byte && !"\"'\\".utf8.contains(byte) }
+        let text = word.map {
+            isPlain($0)
+                ? String(UnicodeScalar($0)) : "\\x" + String(0x100 + Int($0), radix: 16).dropFirst()
+        }.joined()
+        return !word.isEmpty && word.allSatisfy(isPlain) && !word.contains(0x20)
+            ? text : "\"\(text)\""
+    }
+}

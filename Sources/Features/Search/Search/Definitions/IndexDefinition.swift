@@ -1,0 +1,117 @@
+internal import Bytes
+internal import JSONStore
+public import Store
+
+/// What `FT.CREATE` and `FT.ALTER` have declared. Immutable.
+public final class IndexDefinition {
+    /// The arguments of `FT.CREATE` behind the name, followed by the fields of each `FT.ALTER`. Only they are stored.
+    public let arguments: [[UInt8]]
+    public private(set) var isJSON = false
+    /// Never empty; the empty prefix covers all keys.
+    public private(set) var prefixes: [[UInt8]] = [[]]
+    public private(set) var language = Language.english
+    /// The factor of every score, unless a document has its own in `scoreField`.
+    public private(set) var score = 1.0
+    public private(set) var scoreField: [UInt8]?
+    /// Nil for the default list.
+    public private(set) var declaredStopwords: [[UInt8]]?
+    /// Options such as `NOHL`, which save memory in Redis and change nothing here.
+    public private(set) var hints: [String] = []
+    public private(set) var attributes: [Attribute] = []
+    private(set) var scorePath: JSONPath?
+    private(set) var stopwords = Tokenizer.defaultStopwords
+    private var numbers: [[UInt8]: Int] = [:]
+
+    /// Parses `[option ...] SCHEMA field ...`.
+    public init(_ arguments: [[UInt8]]) throws(SearchError) {
+        self.arguments = arguments
+        guard byteCount <= SearchLimits.definitionBytesMax else {
+            throw SearchError("The definition exceeds \(SearchLimits.definitionBytesMax) bytes")
+        }
+        var words = ArgumentReader(arguments[...])
+        while !words.take("SCHEMA") { try readOption(&words) }
+        if isJSON, let scoreField { scorePath = try JSONPath(ofSearch: scoreField) }
+        guard !words.isAtEnd else { throw SearchError("Fields arguments are missing") }
+        while !words.isAtEnd {
+            let attribute = try Attribute(from: &words, isJSON: isJSON)
+            guard numbers.updateValue(attributes.count, forKey: attribute.name) == nil else {
+                throw SearchError("Duplicate field in schema - \(attribute.name.excerpt)")
+            }
+            guard attributes.count < SearchLimits.attributesMax else {
+                throw SearchError("Schema is limited to \(SearchLimits.attributesMax) fields")
+            }
+            attributes.append(attribute)
+        }
+    }
+
+    private func readOption(_ words: inout ArgumentReader) throws(SearchError) {
+        guard let word = words.next() else { throw SearchError("No schema found") }
+        let option = word.keyword
+        switch option {
+        case "ON":
+            isJSON = words.take("JSON")
+            guard isJSON || words.take("HASH") else {
+                throw ArgumentReader.bad(option, "Expected HASH or JSON")
+            }
+        case "PREFIX":
+            let list = try words.list(for: option)
+            guard list.count <= SearchLimits.prefixesMax else {
+                throw ArgumentReader.bad(option, "More than \(SearchLimits.prefixesMax) prefixes")
+            }
+            prefixes = list.isEmpty ? [[]] : Array(list)
+        case "LANGUAGE": language = try Language(try words.string(for: option))
+        case "SCORE": score = try words.number(for: option, in: 0...1)
+        case "SCORE_FIELD": scoreField = try words.string(for: option)
+        case "STOPWORDS":
+            let list = try words.list(for: option).map(Tokenizer.lowercased)
+            declaredStopwords = list
+            stopwords = Set(list)
+        case "MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS": hints.append(option)
+        case "FILTER", "LANGUAGE_FIELD", "PAYLOAD_FIELD", "TEMPORARY", "SKIPINITIALSCAN",
+            "INDEXALL":
+            throw .unsupported(option)
+        default: throw ArgumentReader.unknown(word)
+        }
+    }
+
+    /// The definition after `FT.ALTER ... SCHEMA ADD fields`.
+    public func adding(_ fields: ArraySlice<[UInt8]>) throws(SearchError) -> IndexDefinition {
+        var words = ArgumentReader(fields)
+        let first = try Attribute(from: &words, isJSON: isJSON)
+        let extended = try IndexDefinition(arguments + fields)
+        guard extended.number(of: first.name) == attributes.count else {
+            throw SearchError("The field `\(first.identifier.excerpt)` is named like an option")
+        }
+        return extended
+    }
+
+    /// The type of the indexed keys.
+    public var kind: ValueKind { isJSON ? .json : .hash }
+
+    /// About the length of its encoding.
+    var byteCount: Int { arguments.reduce(0) { $0 + $1.count + 2 } }
+
+    /// The position in `attributes`.
+    public func number(of name: [UInt8]) -> Int? { numbers[name] }
+
+    /// Whether a key has one of the prefixes, and is not too long.
+    public func covers(_ key: Span<UInt8>) -> Bool {
+        guard key.count <= SearchLimits.keyBytesMax else { return false }
+        for prefix in prefixes where key.begins(with: prefix.span) { return true }
+        return false
+    }
+
+    /// The form that the log and snapshots have.
+    public var encoded: [UInt8] {
+        var bytes = ByteBuffer()
+        bytes.append(strings: arguments)
+        return bytes.copyBytes()
+    }
+
+    /// Nil unless the bytes come from `encoded`.
+    public static func decoding(_ bytes: Span<UInt8>) -> IndexDefinition? {
+        var reader = ByteReader(bytes)
+        guard let arguments = try? reader.readStrings() else { return nil }
+        return try? IndexDefinition(arguments)
+    }
+}

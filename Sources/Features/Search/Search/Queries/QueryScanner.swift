@@ -1,0 +1,150 @@
+internal import Bytes
+internal import RESP
+
+/// The position in the text of a query or an expression, and its smallest elements.
+public struct QueryScanner {
+    public let text: [UInt8]
+    /// Nil in dialect 1, where `$` is no special character.
+    private let parameters: [[UInt8]: [UInt8]]?
+    public var at = 0
+
+    public init(_ text: [UInt8], parameters: [[UInt8]: [UInt8]]?) {
+        self.text = text
+        self.parameters = parameters
+    }
+
+    public var isAtEnd: Bool { at >= text.count }
+    var isAtWord: Bool {
+        !isAtEnd && (Tokenizer.isPartOfWord(text[at]) || Tokenizer.isEscape(at: at, in: text.span))
+    }
+
+    public var syntaxError: SearchError {
+        let near = Array(text[min(at, text.count)...].prefix(20))
+        let hint =
+            parameters == nil && text.contains { "$=".utf8.contains($0) } ? "; try DIALECT 2" : ""
+        return SearchError("Syntax error at offset \(at) near \(near.excerpt)\(hint)")
+    }
+
+    /// Whether the next byte is one of these.
+    public func isAt(anyOf characters: String) -> Bool {
+        !isAtEnd && characters.utf8.contains(text[at])
+    }
+
+    public func isAt(_ literal: String) -> Bool { text[at...].starts(with: literal.utf8) }
+
+    /// Moves past the literal if it comes next, without any blank before it.
+    mutating func takeAdjacent(_ literal: String) -> Bool {
+        guard isAt(literal) else { return false }
+        at += literal.utf8.count
+        return true
+    }
+
+    /// The same after any blanks.
+    public mutating func take(_ literal: String) -> Bool {
+        skipBlanks()
+        return takeAdjacent(literal)
+    }
+
+    public mutating func expect(_ literal: String) throws(SearchError) {
+        guard take(literal) else { throw syntaxError }
+    }
+
+    public mutating func skipBlanks() {
+        while !isAtEnd, Tokenizer.isBlank(text[at]) { at += 1 }
+    }
+
+    /// Skips blanks, and the punctuation that means nothing between words.
+    mutating func skipSeparators() {
+        while !isAtEnd, !isAtWord, !isAt(anyOf: "()|-~@\"{}[]:;$%*"), !isAt("=>"), !isAtQuote {
+            at += 1
+        }
+    }
+
+    /// Whether a quoted text begins here. An apostrophe within or behind a word begins none.
+    var isAtQuote: Bool {
+        guard isAt("'") else { return isAt("\"") }
+        return (at == 0 || !Tokenizer.isPartOfWord(text[at - 1])) && closingQuote != nil
+    }
+
+    private var closingQuote: Int? {
+        var end = at + 1
+        while end < text.count, text[end] != text[at] {
+            end += text[end] == UInt8(ascii: "\\") ? 2 : 1
+        }
+        return end < text.count ? end : nil
+    }
+
+    /// The text between quotes, with its escapes.
+    public mutating func quoted() throws(SearchError) -> [UInt8] {
+        guard let end = closingQuote else { throw syntaxError }
+        defer { at = end + 1 }
+        return Array(text[at + 1..<end])
+    }
+
+    /// A word in lower case.
+    mutating func word() -> [UInt8] {
+        var word = ByteBuffer()
+        let text = text
+        Tokenizer.appendWord(in: text.span, &at, to: &word)
+        return word.copyBytes()
+    }
+
+    /// The name of a field or parameter: a word, in its own case.
+    public mutating func name() throws(SearchError) -> [UInt8] {
+        let start = at
+        while isAtWord { at += text[at] == UInt8(ascii: "\\") ? 2 : 1 }
+        guard at > start else { throw syntaxError }
+        return Self.unescaped(Array(text[start..<at]))
+    }
+
+    /// The text without the backslashes that escape punctuation.
+    public static func unescaped(_ text: [UInt8]) -> [UInt8] {
+        var (plain, at) = ([UInt8](), 0)
+        while at < text.count {
+            if Tokenizer.isEscape(at: at, in: text.span) { at += 1 }
+            plain.append(text[at])
+            at += 1
+        }
+        return plain
+    }
+
+    /// The value of `$name`, if that comes next.
+    public mutating func parameter() throws(SearchError) -> [UInt8]? {
+        guard let parameters, takeAdjacent("$") else { return nil }
+        let name = try name()
+        guard let value = parameters[name] else {
+            throw SearchError("No such parameter `\(name.excerpt)`")
+        }
+        expandedBytes += value.count
+        guard expandedBytes <= 4 * SearchLimits.queryBytesMax else { throw .tooMuchWork }
+        return value
+    }
+
+    /// One parameter can be used many times.
+    private var expandedBytes = 0
+
+    /// An argument within brackets or braces: a parameter's value, or the bytes up to a blank or delimiter.
+    mutating func argument() throws(SearchError) -> [UInt8] {
+        while isAt(anyOf: " ,\t\r\n") { at += 1 }
+        if let value = try parameter() { return value }
+        let start = at
+        while !isAtEnd, !isAt(anyOf: " ,\t\r\n]})|;") {
+            at += Tokenizer.isEscape(at: at, in: text.span) ? 2 : 1
+        }
+        guard at > start else { throw syntaxError }
+        return Self.unescaped(Array(text[start..<at]))
+    }
+
+    /// An argument that is a number other than NaN.
+    mutating func number() throws(SearchError) -> Double {
+        skipBlanks()
+        let isNegated = isAt("-$") && takeAdjacent("-")
+        let start = at
+        let argument = try argument()
+        guard let number = FloatText.parse(argument.span), !number.isNaN else {
+            at = start
+            throw syntaxError
+        }
+        return isNegated ? -number : number
+    }
+}

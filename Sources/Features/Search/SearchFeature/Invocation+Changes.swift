@@ -1,0 +1,94 @@
+internal import CommandTasks
+internal import Commands
+internal import NodeCore
+internal import Search
+
+// The commands that change the catalog. Each names the ids that it has checked, so it takes effect only if they still hold.
+extension Invocation {
+    func change(of catalog: IndexCatalog, _ context: borrowing NodeContext) throws(SearchError)
+        -> any Job
+    {
+        let name = arguments[1]
+        guard name.count <= SearchLimits.nameBytesMax else {
+            throw SearchError("The name exceeds \(SearchLimits.nameBytesMax) bytes")
+        }
+        switch command {
+        case .create: return SingleStep(.change(try creation(in: catalog, context)))
+        case .alter:
+            let entry = try index(named: name, in: catalog, context)
+            var words = ArgumentReader(arguments[2...])
+            if words.take("SKIPINITIALSCAN") { throw .unsupported("SKIPINITIALSCAN") }
+            guard words.take("SCHEMA"), words.take("ADD") else {
+                throw SearchError("ALTER must be followed by SCHEMA ADD")
+            }
+            let definition = try entry.definition.adding(arguments[4...])
+            return SingleStep(
+                .change(Indexes.put(definition, named: entry.name, replacing: entry.id)))
+        case .drop:
+            let entry = try index(named: name, in: catalog, context)
+            guard arguments.count > 2 else { return SingleStep(.change(Indexes.drop(entry))) }
+            guard arguments.count == 3, arguments[2].keyword == "DD" else {
+                throw ArgumentReader.unknown(arguments[arguments.count - 1])
+            }
+            // It would run behind the transaction's later writes, and delete what they have written.
+            if caller.isInTransaction {
+                throw SearchError("DD is not allowed inside a transaction")
+            }
+            try authorize(entry.definition, writes: true, context)
+            return DeletionJob(entry)
+        default: return SingleStep(.change(try aliasChange(in: catalog, context)))
+        }
+    }
+
+    private func creation(in catalog: IndexCatalog, _ context: borrowing NodeContext)
+        throws(SearchError) -> [[UInt8]]
+    {
+        guard caller.database == 0 else { throw SearchError("Cannot create index on db != 0") }
+        guard catalog.entry(named: arguments[1]) == nil else {
+            throw SearchError("Index already exists")
+        }
+        let definition = try IndexDefinition(Array(arguments[2...]))
+        try authorize(definition, context)
+        return Indexes.put(definition, named: arguments[1], replacing: 0)
+    }
+
+    private func aliasChange(in catalog: IndexCatalog, _ context: borrowing NodeContext)
+        throws(SearchError) -> [[UInt8]]
+    {
+        let alias = arguments[1]
+        let exists = catalog.isAlias(alias)
+        if command == .addAlias, exists { throw SearchError("Alias already exists") }
+        if command == .deleteAlias, !exists { throw SearchError("Alias does not exist") }
+        let old = catalog.entry(named: alias)
+        if let old { try authorize(old.definition, context) }
+        let new =
+            command == .deleteAlias ? nil : try index(named: arguments[2], in: catalog, context)
+        return Indexes.alias(alias, from: old?.id ?? 0, to: new?.id ?? 0)
+    }
+}
+
+/// `FT.DROPINDEX index DD`. The documents go first, so the command can be repeated if it is interrupted.
+final class DeletionJob: Job {
+    private static let keysPerStep = 256
+
+    let entry: IndexCatalog.Entry?
+    private let drop: [[UInt8]]
+    private var round: Round?
+    private var keys: [[UInt8]] = []
+
+    init(_ entry: IndexCatalog.Entry) {
+        self.entry = entry
+        drop = Indexes.drop(entry)
+        round = Round(.rows, of: entry.id, Selection(query: Array("*".utf8)), isStreaming: true)
+    }
+
+    func take(_ slice: SliceReply) { keys += slice.rows.map(\.key) }
+
+    func next(isRoundOver: Bool, _ context: borrowing NodeContext) -> JobStep {
+        if let round = round.take() { return .begin(round) }
+        guard !keys.isEmpty else { return isRoundOver ? .change(drop) : .proceed }
+        let batch = Array(keys.suffix(Self.keysPerStep))
+        keys.removeLast(batch.count)
+        return .delete(keys: batch)
+    }
+}

@@ -1,0 +1,5 @@
+import CLI
+
+@main struct SkeinProgram {
+    static func main() { SkeinCommand.main() }
+}

@@ -1,0 +1,180 @@
+public import JSONCoding
+
+extension ClusterStatus {
+    /// What follows the verdict, such as `2 of 8 groups degraded, 2 of 3 nodes up`.
+    public var summary: String {
+        let withKeys = groups.filter { $0.number > 0 }
+        var parts: [String] = []
+        for verdict in [Verdict.unavailable, .degraded] {
+            let count = withKeys.count { $0.verdict == verdict }
+            if count > 0 {
+                parts.append("\(count) of \(withKeys.count) groups \(verdict.rawValue)")
+            }
+        }
+        if groups.contains(where: { $0.number == 0 && $0.verdict == .unavailable }) {
+            parts.append("system group unavailable")
+        } else if parts.isEmpty {
+            parts.append(
+                groups.allSatisfy { $0.verdict == .healthy }
+                    ? "all replicas in sync" : "system group degraded")
+        }
+        if !refusals.isEmpty {
+            parts.insert("writes refused (\(refusals.joined(separator: ", ")))", at: 0)
+        }
+        parts.append("\(nodes.count { $0.state == "up" }) of \(nodes.count) nodes up")
+        if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
+        if policy?.unmet != nil { parts.append("the placement policy is not met") }
+        let atRisk = regions.filter(\.isAtRisk).map(\.name)
+        if !atRisk.isEmpty, verdict != .unavailable {
+            parts.append("would not survive the loss of region \(atRisk.joined(separator: " or "))")
+        }
+        if let names = search?.building, !names.isEmpty {
+            parts.append("building search indexes on \(names.joined(separator: ", "))")
+        }
+        if standby != nil { parts.append("a read-only standby") }
+        if let archive, archive.warning != nil {
+            parts.append(archive.isLagging ? "the archive lags" : "the archiver fails")
+        }
+        return parts.joined(separator: ", ")
+    }
+
+    /// A sentence on whether a node may be stopped.
+    public var advice: String {
+        if isSafeToStopNode { return "It is safe to stop one node." }
+        return isSettled
+            ? "With fewer than three replicas, stopping a node makes its groups unavailable."
+            : "Do not stop another node."
+    }
+
+    /// The names of the nodes of each copyset.
+    var copysets: [[String]] {
+        let members = nodes.map(\.member)
+        return Set(members.compactMap(\.copyset)).sorted().map { number in
+            members.filter { $0.copyset == number }.map(\.name)
+        }
+    }
+
+    /// Sentences on the copysets, and on what the next node would add.
+    public var growth: String {
+        let count = copysets.count == 1 ? "1 copyset." : "\(copysets.count) copysets."
+        // With several regions, what a node adds depends on where it is.
+        guard let missing = nodesUntilCopyset, regions.count < 2 else { return count }
+        guard missing > 1 else {
+            return "\(count) The next node completes another one, and adds write throughput."
+        }
+        let gain = copysets.joined().count < replicationFactor ? "redundancy" : "memory"
+        return
+            "\(count) The next node adds \(gain); write throughput grows with \(missing) more nodes."
+    }
+
+    /// Why any node refuses or holds writes.
+    private var refusals: [String] { Set(nodes.flatMap(\.refusals)).sorted() }
+
+    /// A line for each problem that does not go away by itself, with what to do about it.
+    public var remedies: [String] {
+        var lines = refusals.map { refusal in
+            let names = nodes.filter { $0.refusals.contains(refusal) }.map(\.member.name)
+            return "\(refusal) on \(names.joined(separator: ", ")): \(remedy(for: refusal))"
+        }
+        if let scarceMachines {
+            lines.append(
+                "too few hosts: \(scarceMachines) for replication-factor \(replicationFactor). Add a host, or lower the factor"
+            )
+        } else if let scarceReplicas {
+            lines.append(
+                "too few nodes: \(scarceReplicas) for replication-factor \(replicationFactor). Add a node, or lower the factor"
+            )
+        }
+        if let obstacle = policy?.obstacle {
+            lines.append(
+                "the placement policy cannot be met: \(obstacle). Add nodes, or change the policy")
+        }
+        if let warning = archive?.warning { lines.append(warning) }
+        if let warning = standby?.warning { lines.append(warning) }
+        if let warning = search?.warning { lines.append(warning) }
+        // A standby's tenants are imports until its promotion.
+        return standby == nil ? lines + tenants.flatMap(\.warnings) : lines
+    }
+
+    private func remedy(for refusal: String) -> String {
+        switch refusal {
+        case "import-mode" where hasImporter: "clients get -READONLY until the importer cuts over"
+        case "import-mode":
+            "clients get -READONLY, and no importer is connected. Run skein import again, or skein config set import-mode no"
+        case "memory-full":
+            "commands that add data get -OOM. Delete keys, give the nodes more memory, or allow eviction. After a restore, eviction is suspended: add the other nodes, and wait until the keys have spread"
+        case "disk-full": "commands that add data get -MISCONF. Free disk space"
+        case "busy-script": "clients get -BUSY. SCRIPT KILL or FUNCTION KILL ends the script"
+        case "client-pause": "writes wait until the pause ends, or until CLIENT UNPAUSE"
+        case "no-clock":
+            "commands wait for the cluster clock. Start the missing nodes, and check their clocks"
+        default: "see the node's log"
+        }
+    }
+
+    /// The groups that are not healthy or have a notice, the worst first.
+    public var groupsNeedingAttention: [Group] {
+        groups.filter { $0.verdict != .healthy || $0.notice != nil }.sorted {
+            ($1.verdict, $0.number) < ($0.verdict, $1.number)
+        }
+    }
+
+    /// The schema `ClusterStatus` of docs/openapi.yaml.
+    public var json: JSON {
+        let report: JSON = [
+            "verdict": .string(verdict.rawValue), "summary": .string(summary),
+            "safe_to_stop_a_node": .bool(isSafeToStopNode), "advice": .string(advice),
+            "writes_refused": JSON(refusals), "remedies": JSON(remedies),
+            "nodes": .array(nodes.map(\.json)), "group_count": .integer(groups.count - 1),
+            "copysets": .array(copysets.map { JSON($0) }),
+            "nodes_until_copyset": JSON(nodesUntilCopyset), "growth": .string(growth),
+            "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
+            "groups": .array(groups.map(\.json)), "archive": archive?.json ?? .null,
+            "standby": standby?.json ?? .null, "search": search?.json ?? .null,
+            "policy": policy?.json ?? .null, "regions": .array(regions.map(\.json)),
+        ]
+        return tenants.isEmpty
+            ? report : .object(report.fields + [("tenants", .array(tenants.map(\.json)))])
+    }
+}
+
+extension ClusterStatus.Node {
+    fileprivate var json: JSON {
+        [
+            "name": .string(member.name), "number": .integer(member.number),
+            "address": .string(member.address), "state": .string(state),
+            "host_label": .string(member.machine), "zone": .string(member.zone),
+            "region": .string(member.region), "read_replicas": .integer(readReplicas),
+            "flags": JSON(member.flags), "relayed_to": JSON(relayed),
+            "old_settings": .bool(hasOldSettings), "file_differs": JSON(fileDiffers),
+            "replicas": .integer(replicas), "leads": JSON(state == "unreachable" ? nil : leaders),
+            "http_port": JSON(httpPort), "copyset": JSON(member.copyset),
+            "storage": storage.map {
+                [
+                    "engine": .string($0.engine), "status": .string($0.status),
+                    "cold_bytes": .integer($0.coldBytes),
+                    "hits": .integer($0.hits), "misses": .integer($0.misses),
+                    "load_p99": .integer($0.loadP99),
+                ]
+            } ?? .null,
+        ]
+    }
+}
+
+extension ClusterStatus.Group {
+    fileprivate var json: JSON {
+        let copies: [JSON] = replicas.map {
+            [
+                "node": .string($0.node), "role": .string($0.role), "lag": JSON($0.lag),
+                "problem": JSON($0.problem),
+            ]
+        }
+        return [
+            "number": .integer(number), "slots": .string(slots),
+            "verdict": .string(verdict.rawValue),
+            "leader": JSON(leader), "in_sync": .integer(inSync), "wanted": .integer(wanted),
+            "problems": JSON(problems), "notice": JSON(notice), "new": .bool(isNew),
+            "bytes": .integer(bytes), "rate": .integer(rate), "replicas": .array(copies),
+        ]
+    }
+}

@@ -1,0 +1,254 @@
+public import ArgumentParser
+internal import DataFiles
+import JSONCoding
+import Recovery
+import Server
+public import ToolSupport
+
+/// `skein backup DIR`, `skein backup verify DIR`
+public struct Backup: ParsableCommand {
+    public static let configuration = CommandConfiguration(
+        abstract: "Takes a backup of a running cluster, lists backups, or checks one.",
+        subcommands: [Take.self, List.self, Verify.self], defaultSubcommand: Take.self)
+
+    /// `skein backup [take] DIR`
+    public struct Take: ParsableCommand {
+        public static let configuration = CommandConfiguration(
+            abstract: "Takes a backup of a running cluster into a new folder of DIR.",
+            discussion: """
+                Asks one member for its snapshots, the one that leads the fewest groups; if it fails, the next. \
+                The backup holds everything that was acknowledged before it was begun. Its file \
+                'manifest' says as of when.
+
+                A folder of DIR that is named by a time is a whole backup, always: an interrupted one \
+                leaves 'unfinished-...', which the next backup removes.
+
+                A backup that is empty or drastically smaller than the one before is suspect. This \
+                warns of it, --keep removes no good backup for it, and 'skein restore' does not choose it.
+
+                Exits with 0 when the backup is on the disk and was read back, and --keep has removed the old ones, \
+                else with 1. A backup that root takes is given to the owner of DIR.
+                """)
+
+        @OptionGroup var member: Member
+
+        @OptionGroup var encryption: Encryption
+
+        @Flag(help: "Write the backup unencrypted although the node encrypts its data.")
+        var plaintext = false
+
+        @Option(help: "Keep only this many backups in DIR.")
+        var keep: Int?
+
+        @Flag(help: "The data was meant to shrink: compare later backups with this one.")
+        var acceptShrinkage = false
+
+        @Argument(
+            help: "The local directory of the backups; created if missing.", transform: localPath)
+        var directory: String
+
+        public init() {}
+
+        public func validate() throws {
+            if let keep, keep < 1 { throw ValidationError("--keep must be 1 or more") }
+        }
+
+        public func run() throws {
+            yieldToOthers()
+            var outcome = "no backup"
+            do {
+                let keys = try encryption.keys
+                if keys == nil, !plaintext,
+                    try member.connect().info("server")["encryption_at_rest"] == "1"
+                {
+                    throw ConnectionError(
+                        "the node encrypts its data: name --encryption-key-file, or say --plaintext"
+                    )
+                }
+                let folder = try BackupFolder(directory)
+                let writer = try folder.begin(keys: keys)
+                writer.acceptsShrinkage = acceptShrinkage
+                let (path, manifest) = try Self.take(through: member, into: writer, of: folder)
+                say(
+                    "\(path): \(manifest.keys) keys, \(FileSize(manifest.fileBytes)), of \(manifest.source)"
+                )
+                outcome = "the backup was taken, but old ones could not be removed"
+                let series = try BackupSeries(directory)
+                let warning = series.entries.first.flatMap(Backup.warn)
+                let removed = try keep.map { try folder.prune(series, keeping: $0) } ?? []
+                for old in removed { say("removed \(old)") }
+                Output.result(
+                    .object(describe(path, manifest, warning).fields + [("removed", JSON(removed))])
+                )
+            } catch {
+                throw Output.failure("\(outcome): \(error)")
+            }
+        }
+
+        public static func take(
+            through member: Member, into writer: BackupWriter, of folder: BackupFolder
+        ) throws
+            -> (path: String, BackupManifest)
+        {
+            do {
+                var download = try BackupDownload(through: member, into: writer)
+                try download.run()
+                let manifest = try writer.finish(from: download.source)
+                return (try folder.publish(writer), manifest)
+            } catch {
+                folder.discard(writer)
+                throw error
+            }
+        }
+    }
+
+    public init() {}
+
+    /// The backup at `path`, or the newest one in that directory. Throws rather than choose a suspect one.
+    public static func choose(in path: String) throws -> String {
+        guard let newest = try BackupSeries(path).entries.first else {
+            throw ConnectionError("there is no backup in \(path)")
+        }
+        if let shrinkage = newest.shrinkage {
+            throw ConnectionError(
+                "the newest backup is suspect: \(shrinkage). Name the folder of the one that you want"
+            )
+        }
+        warn(of: newest)
+        return newest.path
+    }
+
+    /// Prints the backup's warning, if it has one, and returns it.
+    @discardableResult
+    private static func warn(of backup: BackupSeries.Entry) -> String? {
+        guard let warning = backup.warning else { return nil }
+        let advice = ". If the data was meant to shrink, take a backup with --accept-shrinkage"
+        complain("warning: \(warning)\(backup.shrinkage == nil ? "" : advice)")
+        return warning
+    }
+
+    private static func describe(_ path: String, _ manifest: BackupManifest, _ warning: String?)
+        -> JSON
+    {
+        [
+            "path": .string(path), "time": .integer(Int(manifest.began)),
+            "keys": .integer(manifest.keys),
+            "bytes": .integer(manifest.fileBytes), "warning": JSON(warning),
+        ]
+    }
+
+    /// `skein backup list DIR`
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Lists the backups in DIR, newest first, by their manifests alone.",
+            discussion: "Exits with 1 if a manifest cannot be read.")
+
+        @OptionGroup var output: Output
+
+        @Argument(help: "A directory of backups.", transform: localPath)
+        var directory: String
+
+        func run() throws {
+            var backups: [JSON] = []
+            var unreadable: [JSON] = []
+            do throws(BackupProblem) {
+                for backup in try BackupSeries(directory).entries {
+                    do throws(BackupProblem) {
+                        backups.append(
+                            describe(backup.path, try backup.manifest.get(), backup.warning))
+                    } catch {
+                        complain("skein: \(backup.path): \(error)")
+                        unreadable.append([
+                            "path": .string(backup.path), "error": .string("\(error)"),
+                        ])
+                    }
+                }
+            } catch { throw Output.failure("\(error)") }
+            Output.result(["backups": .array(backups), "unreadable": .array(unreadable)]) {
+                table(
+                    ["BACKUP", "KEYS", "SIZE"],
+                    backups.map {
+                        [
+                            $0["path"].plain, $0["keys"].plain,
+                            "\(FileSize($0["bytes"].integer ?? 0))",
+                        ]
+                    })
+                    + backups.map(\.["warning"].plain).filter { !$0.isEmpty }.map {
+                        "warning: \($0)"
+                    }
+            }
+            if !unreadable.isEmpty { throw ExitCode.failure }
+        }
+    }
+
+    /// `skein backup verify DIR`
+    struct Verify: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Reads backups from the first byte to the last, and says what is damaged.",
+            discussion: """
+                Checks every checksum, and that a node could load what is there. Needs no cluster, and \
+                little memory.
+
+                Exits with 0 when all is whole, with 1 when something is damaged, with 2 when it cannot \
+                be looked at or there is no backup. With --newest, exits with 3 if that backup is whole \
+                but empty, or drastically smaller than the one before.
+                """)
+
+        @Flag(help: "Of several backups in DIR, check the newest only.")
+        var newest = false
+
+        @OptionGroup var output: Output
+
+        @OptionGroup var encryption: Encryption
+
+        @Argument(help: "A backup, or a directory of backups.", transform: localPath)
+        var directory: String
+
+        func run() throws {
+            yieldToOthers()
+            let backups: [BackupSeries.Entry]
+            do throws(BackupProblem) { backups = try BackupSeries(directory).entries } catch {
+                throw Output.failure("\(error)", code: 2)
+            }
+            guard !backups.isEmpty else {
+                throw Output.failure("there is no backup in \(directory)", code: 2)
+            }
+            let keys = try encryption.keys
+            let results = (newest ? Array(backups.prefix(1)) : backups).map { check($0.path, keys) }
+            Output.result(["backups": .array(results.map(\.report))])
+            Backup.warn(of: backups[0])
+            let code = results.map(\.code).max() ?? 0
+            throw ExitCode(code == 0 && newest && backups[0].shrinkage != nil ? 3 : code)
+        }
+
+        private func check(_ path: String, _ keys: KeyFile?) -> (code: Int32, report: JSON) {
+            let check = withProgress("checking") { BackupCheck(path, keys: keys, progress: $0) }
+            for problem in check.problems { say("\(path): \(problem)") }
+            if let manifest = check.manifest, check.problems.isEmpty {
+                say("\(path): whole, \(manifest.keys) keys, \(FileSize(manifest.fileBytes))")
+            }
+            let codes = check.problems.map { problem -> Int32 in
+                if case .damaged = problem { 1 } else { 2 }
+            }
+            // Report damage rather than failures to read, because damage is certain.
+            return (
+                codes.min() ?? 0,
+                [
+                    "path": .string(path), "keys": JSON(check.manifest?.keys),
+                    "problems": JSON(check.problems.map(\.description)),
+                ]
+            )
+        }
+    }
+}
+
+/// Shows a progress bar while `body` reads a backup.
+public func withProgress<Value>(
+    _ text: String, _ body: (@escaping BackupCheck.Progress) throws -> Value
+)
+    rethrows -> Value
+{
+    var line = ProgressLine()
+    defer { line.end() }
+    return try body { line.show($0, of: $1, text) }
+}

@@ -1,0 +1,62 @@
+import Administration
+import ArchiveFormat
+import Archiver
+import ArgumentParser
+internal import DataFiles
+import Server
+internal import Standby
+internal import ToolSupport
+
+/// `skein archive`
+struct ArchiveCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "archive",
+        abstract: "Inspects the continuous archive that archive-url turns on.",
+        subcommands: [
+            ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveRun.self,
+            ArchiveFollow.self,
+        ])
+}
+
+/// The arguments of commands that read an archive.
+struct ArchiveLocation: ParsableArguments {
+    @Argument(help: "The archive, as in archive-url: file:///PATH or s3://BUCKET/PREFIX.")
+    var url: String
+
+    @OptionGroup var encryption: Encryption
+
+    /// Read-only.
+    func open() throws -> ArchiveReader {
+        try ArchiveReader(url: url, keys: encryption.keys?.keys ?? [])
+    }
+}
+
+/// `skein archive status`
+struct ArchiveStatus: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status", abstract: "Shows how far the archive lags behind the cluster.",
+        discussion: """
+            The nodes measure the lag, so the storage need not be reachable. Exits with 1 if the cluster has no \
+            archive, or if that has no restorable point yet or needs attention.
+            """)
+
+    @OptionGroup var member: Member
+
+    func run() throws {
+        guard let summary = try member.administer({ try await $0.status().archive }) else {
+            throw Output.failure("the cluster has no archive: set archive-url")
+        }
+        func time(_ seconds: Int?) -> String {
+            seconds.map { UTCTime.text(milliseconds: Int64($0) &* 1000) } ?? "none"
+        }
+        var lines = [
+            summary.line, "last cut:          \(time(summary.cutTime))",
+            "last base backup:  \(time(summary.baseTime))",
+            "last verification: \(time(summary.verifiedTime))",
+            "gaps:              \(summary.gaps)",
+        ]
+        if let warning = summary.warning { lines.append(Style.yellow("warning: \(warning)")) }
+        Output.result(summary.json) { lines }
+        if summary.warning != nil || summary.cutTime == nil { throw ExitCode(1) }
+    }
+}

@@ -1,0 +1,106 @@
+import ArchiveFormat
+import Archiver
+import ArgumentParser
+internal import DataFiles
+import JSONCoding
+import Server
+internal import ToolSupport
+
+/// `skein archive list`
+struct ArchiveList: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list", abstract: "Lists the times and the named points that can be restored.",
+        discussion: """
+            Pass either to 'skein restore --archive URL --at'. Needs no running cluster. Exits with 1 if the archive \
+            is damaged, and with 2 if it cannot be read.
+            """)
+
+    @OptionGroup var location: ArchiveLocation
+
+    @Flag(help: "Also list the objects that make up the archive.")
+    var objects = false
+
+    @OptionGroup var output: Output
+
+    func run() throws {
+        let archive: ArchiveReader
+        let completeAt: Int64?
+        do {
+            archive = try location.open()
+            completeAt = try archive.completeAt()
+        } catch ArchiveError.damaged(let problem) {
+            throw Output.failure(problem)
+        } catch { throw Output.failure("\(error)", code: 2) }
+        let listing = Listing(archive: archive, completeAt: completeAt)
+        let names = objects ? archive.neededObjects : []
+        let more: [(String, JSON)] = objects ? [("objects", JSON(names))] : []
+        Output.result(.object(listing.json.fields + more)) { listing.lines + names }
+    }
+}
+
+private struct Listing {
+    let archive: ArchiveReader
+    let completeAt: Int64?
+
+    private var timelines: [Timeline] { archive.catalog.timelines }
+    private var points: [NamedPoint] { timelines.flatMap(\.points) }
+
+    private func text(_ time: Int64?) -> String? { time.map { UTCTime.text(milliseconds: $0) } }
+
+    var json: JSON {
+        let ranges = timelines.filter { $0.times != nil }.map { timeline -> JSON in
+            [
+                "timeline": .integer(Int(clamping: timeline.id)),
+                "from": JSON(text(timeline.times?.lowerBound)),
+                "to": JSON(text(timeline.times?.upperBound)), "reason": .string(timeline.reason),
+            ]
+        }
+        let gaps = zip(timelines, timelines.dropFirst()).map { before, after -> JSON in
+            [
+                "from": JSON(text(before.times?.upperBound)),
+                "to": JSON(text(after.times?.lowerBound)), "reason": .string(after.reason),
+            ]
+        }
+        let backups = timelines.flatMap(\.backups).map { cut -> JSON in
+            ["time": JSON(text(cut.time))]
+        }
+        let named = points.map { point -> JSON in
+            [
+                "name": .string(point.name), "label": .string(point.label),
+                "time": JSON(text(point.time)), "restorable": .bool(point.cut != nil),
+            ]
+        }
+        return [
+            "cluster": .string(archive.identity.cluster),
+            "encrypted": .bool(archive.identity.isEncrypted),
+            "promoted": .bool(archive.catalog.promotion != nil), "ranges": .array(ranges),
+            "gaps": .array(gaps), "backups": .array(backups), "points": .array(named),
+            "complete_at": JSON(text(completeAt)),
+        ]
+    }
+
+    var lines: [String] {
+        let encryption = archive.identity.isEncrypted ? "encrypted" : "not encrypted"
+        var lines = ["archive of cluster \(archive.identity.cluster), \(encryption)"]
+        for (at, timeline) in timelines.enumerated() {
+            if at > 0 { lines.append(Style.yellow("gap: \(timeline.reason)")) }
+            guard let from = text(timeline.times?.lowerBound), let to = text(timeline.newest?.time)
+            else { continue }
+            lines.append("restorable: \(from) to \(to), base backups: \(timeline.backups.count)")
+        }
+        if let time = text(completeAt) { lines.append("known complete as of \(time)") }
+        if archive.catalog.promotion != nil {
+            lines.append("It ends here, because a standby was promoted.")
+        } else if timelines.last?.newest == nil {
+            lines.append("New writes cannot be restored until a base backup is complete.")
+        }
+        guard !points.isEmpty else { return lines }
+        let rows = points.map { point -> [String] in
+            [
+                point.name, text(point.time) ?? "", point.label,
+                point.cut == nil ? "no: no cut succeeded then; use an earlier time" : "yes",
+            ]
+        }
+        return lines + [""] + table(["POINT", "TIME", "BEFORE", "RESTORABLE"], rows)
+    }
+}

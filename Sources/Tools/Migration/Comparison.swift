@@ -1,0 +1,219 @@
+import Administration
+import Bytes
+import Commands
+import Glibc
+internal import RDB
+import RESP
+internal import Search
+internal import ToolSupport
+
+/// Compares the keys of a live source with those of the cluster.
+///
+/// The source goes on changing, so a key that differs is only a suspect. Suspects are compared again when more of the stream is
+/// applied, and for the last time while the source's writes are paused. So that pause depends on the number of hot keys, and
+/// not on the size of the data.
+final class Comparison {
+    /// What one side has for a key.
+    private struct Copy {
+        let payload: [UInt8]?
+        /// In milliseconds since 1970; negative for none.
+        let expiry: Int64
+    }
+
+    private static let pageKeys = 250
+
+    private let source: Source
+    private let target: ImportTarget
+    var suspects: Set<KeyName> = []
+    private(set) var comparedCount = 0
+    /// The keys of types that Skein does not have.
+    private(set) var unsupported: Set<KeyName> = []
+
+    init(_ source: Source, _ target: ImportTarget) {
+        self.source = source
+        self.target = target
+    }
+
+    /// Throws if the source's user may not send what a comparison needs, so that this is known before anything is copied.
+    func checkPermissions() throws {
+        let commands =
+            Self.select(0, source) + [words("SCAN", "0", "COUNT", "1")]
+            + ["DUMP", "EXISTS", source.knowsExpiryTimes ? "PEXPIRETIME" : "PTTL"].map {
+                words($0) + [ImportState.key]
+            } + (source.hasFunctions ? [words("FUNCTION", "LIST")] : [])
+        for primary in source.primaries {
+            let refused = zip(try primary.connection.call(all: commands), commands).filter {
+                $0.0.errorText?.hasPrefix("NOPERM") == true
+            }.map { "+" + String(decoding: $0.1[0], as: UTF8.self).lowercased() }
+                .map { $0 == "+function" ? "+function|list" : $0 }
+            guard refused.isEmpty else {
+                throw ImportTarget.Refusal(
+                    description:
+                        "to compare both sides, the source's user needs ~* \(refused.joined(separator: " "))"
+                )
+            }
+        }
+    }
+
+    /// Compares every key of either side.
+    ///
+    /// - Parameter meanwhile: called after each page, to apply the stream.
+    func scan(meanwhile: () throws -> Void) throws {
+        for database in 0..<16 {
+            // A source may have fewer databases, and refuse SELECT.
+            for primary in source.primaries
+            where try primary.connection.info("keyspace")["db\(database)"] != nil {
+                try forEachPage(
+                    in: database,
+                    from: {
+                        try primary.connection.call(all: Self.select(database, source) + [$0]).last
+                            ?? .null
+                    }
+                ) {
+                    suspects.formUnion(try differing($0, in: database).keys)
+                    comparedCount += $0.count
+                    try meanwhile()
+                }
+            }
+            try forEachPage(in: database, from: { try target.perform([$0], in: database)[0] }) {
+                names in
+                let found = try ask(names, in: database) { [words("EXISTS") + [$0]] }
+                suspects.formUnion(
+                    zip(names, found).filter { $1 != [.integer(1)] }.map {
+                        KeyName(database: database, name: $0.0)
+                    })
+                try meanwhile()
+            }
+        }
+    }
+
+    private func forEachPage(
+        in database: Int, from call: (Words) throws -> ParsedReply,
+        _ body: ([[UInt8]]) throws -> Void
+    ) throws {
+        var cursor = Array("0".utf8)
+        repeat {
+            let page = try call(words("SCAN") + [cursor] + words("COUNT", "\(Self.pageKeys)"))
+            guard let next = page.elements.first?.bytes else {
+                throw ImportTarget.Refusal(description: "the source refuses SCAN: \(page.summary)")
+            }
+            cursor = next
+            try body(
+                page.elements[1].elements.compactMap(\.bytes).filter {
+                    database > 0 || $0 != ImportState.key
+                })
+        } while cursor != Array("0".utf8)
+    }
+
+    /// Compares the suspects again, and keeps those that still differ.
+    ///
+    /// - Parameter repairs: copy these from the source. Only right while it is paused and its stream is applied.
+    func recheck(repairs: Bool = false, meanwhile: () throws -> Void = {}) throws {
+        for (database, keys) in Dictionary(grouping: exchange(&suspects, with: []), by: \.database)
+        {
+            for first in stride(from: 0, to: keys.count, by: Self.pageKeys) {
+                try meanwhile()
+                let found = try differing(
+                    keys[first...].prefix(Self.pageKeys).map(\.name), in: database)
+                suspects.formUnion(found.keys)
+                guard repairs, !found.isEmpty else { continue }
+                try repair(found, in: database)
+            }
+        }
+    }
+
+    private func repair(_ originals: [KeyName: Copy], in database: Int) throws {
+        var commands: [Words] = []
+        for (key, copy) in originals {
+            guard let payload = copy.payload else {
+                commands.append(words("DEL") + [key.name])
+                continue
+            }
+            let value = try DumpedValue(payload: payload.span)
+            if value.logicalBytes > Loader.wholeBytesMax {
+                try Loader.build(
+                    value, at: key, expiry: copy.expiry < 0 ? nil : copy.expiry, in: target)
+            } else {
+                commands.append(
+                    words("RESTORE") + [key.name] + words("\(max(0, copy.expiry))") + [payload]
+                        + words("REPLACE", "ABSTTL"))
+            }
+        }
+        try target.perform(commands, in: database)
+    }
+
+    /// The keys that differ, with what the source has.
+    private func differing(_ names: [[UInt8]], in database: Int) throws -> [KeyName: Copy] {
+        let expiry = words(source.knowsExpiryTimes ? "PEXPIRETIME" : "PTTL")
+        let theirs = try ask(names, in: database) { [words("DUMP") + [$0], expiry + [$0]] }
+        let time = now(CLOCK_REALTIME)
+        // A node that dumped a value would need memory for a second copy of it.
+        let ours = try target.perform(
+            names.flatMap { [words("SKEIN.DIGEST") + [$0] + words("\(time)"), expiry + [$0]] },
+            in: database)
+        var found: [KeyName: Copy] = [:]
+        for (at, name) in names.enumerated() {
+            let (original, own) = (
+                copy(theirs[at][...], at: time), copy(ours[2 * at...2 * at + 1], at: time)
+            )
+            // A type that Skein does not have was named, and left out, when it arrived.
+            guard let wanted = try? digest(original, at: time) else {
+                unsupported.insert(KeyName(database: database, name: name))
+                continue
+            }
+            let value = ours[2 * at].number.map { UInt64(bitPattern: $0) }
+            guard wanted != digest(value, expiry: own.expiry, at: time) else { continue }
+            found[KeyName(database: database, name: name)] = original
+        }
+        return found
+    }
+
+    private func copy(_ replies: ArraySlice<ParsedReply>, at time: Int64) -> Copy {
+        let number = replies.last?.number ?? -1
+        return Copy(
+            payload: replies.first?.bytes,
+            expiry: number >= 0 && !source.knowsExpiryTimes ? time + number : number)
+    }
+
+    /// Empty for a key that is missing, or whose time has come: the source hides it, while import-mode keeps it.
+    private func digest(_ copy: Copy, at time: Int64) throws -> [UInt64] {
+        guard let payload = copy.payload else { return [] }
+        return digest(
+            try DumpedValue(payload: payload.span).digest(at: time), expiry: copy.expiry, at: time)
+    }
+
+    private func digest(_ value: UInt64?, expiry: Int64, at time: Int64) -> [UInt64] {
+        guard let value, expiry < 0 || expiry > time else { return [] }
+        return [
+            value, UInt64(bitPattern: source.knowsExpiryTimes ? expiry : expiry.signum()),
+        ]
+    }
+
+    /// Sends some commands for each key to its server, and returns their replies for each key.
+    private func ask(_ names: [[UInt8]], in database: Int, _ commands: ([UInt8]) -> [Words]) throws
+        -> [[ParsedReply]]
+    {
+        var results = [[ParsedReply]](repeating: [], count: names.count)
+        let select = Self.select(database, source)
+        guard database == 0 || !source.isCluster else { return results }
+        for (primary, positions) in Dictionary(
+            grouping: names.indices, by: { source.primary(of: names[$0]) })
+        {
+            let all = positions.map { commands(names[$0]) }
+            var replies = try source.primaries[primary].connection.call(all: select + all.joined())[
+                select.count...]
+            if let error = replies.lazy.compactMap(\.errorText).first {
+                throw ImportTarget.Refusal(description: "the source cannot be compared: \(error)")
+            }
+            for (position, sent) in zip(positions, all) {
+                results[position] = Array(replies.prefix(sent.count))
+                replies = replies.dropFirst(sent.count)
+            }
+        }
+        return results
+    }
+
+    private static func select(_ database: Int, _ source: Source) -> [Words] {
+        source.isCluster ? [] : [words("SELECT", "\(database)")]
+    }
+}

@@ -1,0 +1,159 @@
+public import ArgumentParser
+internal import Backups
+import Commands
+internal import DataFiles
+import Glibc
+import JSONCoding
+internal import RDB
+import Recovery
+internal import Search
+import Server
+internal import Store
+internal import ToolSupport
+
+/// `skein export dump.rdb`, `skein export redis://HOST --cut-over`
+public struct Export: ParsableCommand {
+    public static let configuration = CommandConfiguration(
+        abstract:
+            "Writes all keys and functions to an RDB file, or hands over to a Redis or Valkey replica.",
+        discussion: """
+            For a file, this takes a backup into a temporary folder beside it, converts it, and removes it. \
+            With --from it converts a backup that you have, and needs no cluster. The file is of one moment, \
+            and is not encrypted.
+
+            Redis 7.0 and Valkey 7.2 load the file, and all later versions. Only hashes with fields that \
+            expire need Redis 7.4, or Valkey 9 and --format valkey.
+
+            With a URL and --cut-over, the server must follow a node with REPLICAOF. This stops the cluster's \
+            writes, waits for the replica, compares all keys, and promotes it only if they are equal. \
+            docs/migrating.md has the details.
+
+            Exits with 0 when the file is complete and on the disk, or the replica is promoted; else with 1.
+            """)
+
+    @Argument(
+        help:
+            "The file to write; an existing one is replaced only by a complete one. Or redis://[[USER:]PASSWORD@]HOST[:PORT]; rediss:// for TLS."
+    )
+    var file: String
+
+    @Option(
+        help:
+            "Whose format to use: redis, valkey (for fields that expire), or redis-8.8 (keeps the state of XADD IDMP and XNACK).",
+        transform: Self.dialect)
+    var format = DumpDialect.redis
+
+    @Option(
+        help: "A backup, or a directory of backups, of which the newest is taken.",
+        transform: localPath)
+    var from: String?
+
+    @OptionGroup var member: Member
+
+    @OptionGroup var encryption: Encryption
+
+    @OptionGroup(title: "Cut-over to a replica") var live: LiveOptions
+
+    struct LiveOptions: ParsableArguments {
+        @Flag(help: "Stop the cluster's writes, compare all keys, and promote the replica.")
+        var cutOver = false
+
+        @Option(help: "How many seconds to wait for the replica, each time.")
+        var timeout: UInt16 = 60
+
+        @Option(help: "The CA certificates to trust for the replica; the system's if not given.")
+        var targetCacert = ""
+
+        @Option(help: "The client certificate for the replica.")
+        var targetCert = ""
+
+        @Option(help: "Its private key.")
+        var targetKey: String?
+    }
+
+    public init() {}
+
+    public func validate() throws {
+        try checkFileOrRedisURL(file)
+        guard file.contains("://") == live.cutOver, !live.cutOver || from == nil else {
+            throw ValidationError("A URL and --cut-over go together, and exclude --from.")
+        }
+    }
+
+    @Sendable
+    private static func dialect(_ name: String) throws -> DumpDialect {
+        guard let dialect = DumpDialect(rawValue: name) else {
+            throw ValidationError("it must be redis, valkey or redis-8.8")
+        }
+        return dialect
+    }
+
+    public func run() throws {
+        guard live.cutOver else { return try writeFile() }
+        do {
+            let count = try ExportCutOver(self).run()
+            Output.result(["cut_over": .bool(true), "keys": .integer(count)])
+        } catch {
+            throw Output.failure("\(error)")
+        }
+    }
+
+    private func writeFile() throws {
+        yieldToOthers()
+        let unfinished = file + ".unfinished"
+        defer { unlink(unfinished) }
+        do {
+            let output = try OutputFile(path: unfinished)
+            let keys = try encryption.keys
+            let totals: RDBTotals
+            if let from {
+                totals = try convert(try Backup.choose(in: from), keys, to: output)
+            } else {
+                let folder = try BackupFolder(temporaryBeside: file)
+                defer { folder.removeAll() }
+                totals = try convert(
+                    try Backup.Take.take(
+                        through: member, into: try folder.begin(keys: keys), of: folder
+                    ).path, keys, to: output)
+            }
+            guard rename(unfinished, file) == 0 else {
+                throw ConnectionError("cannot write \(file): \(String(cString: strerror(errno)))")
+            }
+            say("\(file): \(totals.keys) keys")
+            Output.result([
+                "file": .string(file), "keys": .integer(totals.keys),
+                "hashes_with_expiring_fields": .integer(totals.timedHashes),
+            ])
+            guard totals.timedHashes > 0 else { return }
+            say(
+                "\(totals.timedHashes) hashes have fields that expire, so it needs "
+                    + (format != .valkey
+                        ? "Redis 7.4 or later; for Valkey, say --format valkey"
+                        : "Valkey 9 or later"))
+        } catch {
+            throw Output.failure("nothing is exported: \(error)")
+        }
+    }
+
+    private func convert(_ backup: String, _ keys: KeyFile?, to output: OutputFile) throws
+        -> RDBTotals
+    {
+        var failure: (any Error)?
+        let export = RDBExport(format) { bytes in
+            do { if failure == nil { try output.append(bytes) } } catch { failure = error }
+        }
+        var indexCount = 0
+        export.inspectRest = { indexCount = max(indexCount, $0[IndexCatalog.self].entries.count) }
+        let check = withProgress("converting") {
+            BackupCheck(backup, keys: keys, exporting: export, progress: $0)
+        }
+        if let problem = check.problems.first { throw problem }
+        export.finish()
+        if let failure { throw failure }
+        try output.sync()
+        if indexCount > 0 {
+            say("warning: the file lacks the cluster's \(indexCount) search indexes")
+        }
+        return export.totals
+    }
+}

@@ -1,0 +1,179 @@
+// A standby is an ordinary cluster that only its follower may write to. The follower replays the archive in its own memory,
+// and after each cut copies what has changed (`StandbyCopy`). So a promotion has only the last moment's changes to copy.
+//
+// Invariants:
+// 1. Only one follower can write, because each is an importer with a new id (`ImportFence`).
+// 2. It overwrites nothing unless `StandbyRecord.source` names the archive's cluster, which is set only on an empty standby.
+// 3. Whatever differs from `StandbyRecord.position` has changed after that cut. So a new follower replays to there, and
+//    copies only later changes, however far its predecessor came. Before a full resync, the position is cleared.
+// 4. The cluster opens only after the archive has named it as the one successor, and the last cut is copied whole.
+
+import Administration
+import ArchiveFormat
+import Archiver
+import Glibc
+internal import Migration
+import NodeCore
+import RESP
+internal import ToolSupport
+
+/// Keeps a standby up to date with an archive, and promotes it on request.
+final class StandbyFollower {
+    private static let pollMicroseconds: UInt32 = 250_000
+    /// Each report is a change of the cluster's settings.
+    private static let reportMilliseconds: Int64 = 5000
+    /// The pause after a failure doubles up to this, because an attempt may read the whole archive.
+    private static let backoffSecondsMax = 32
+
+    private let target: ImportTarget
+    private let openArchive: (_ readOnly: Bool) throws -> ArchiveReader
+    /// The standby's cluster id, by which a promotion in the archive names it.
+    private let identity: [UInt8]
+    private var archive: ArchiveReader?
+    private var copy: StandbyCopy?
+    private var heartbeat = HeartbeatWatch()
+    private var record: StandbyRecord
+    private var reported: (record: StandbyRecord, at: Int64)
+
+    /// Shuts out all earlier followers.
+    init(_ target: ImportTarget, openArchive: @escaping (_ readOnly: Bool) throws -> ArchiveReader)
+        throws
+    {
+        self.target = target
+        self.openArchive = openArchive
+        try target.begin(with: "SKEIN.STANDBY")
+        let status = try NodeReply(try target.perform([words("SKEIN.STATUS")])[0])
+        identity = Array(ReplyFields(status.elements.first ?? .null)["cluster"].utf8)
+        guard !identity.isEmpty else { throw ConnectionError("the cluster is not founded yet") }
+        record = try target.standbyRecord()
+        reported = (record, 0)
+    }
+
+    /// Returns when the cluster is promoted. Throws if this follower is shut out, or the cluster stays unavailable.
+    func run() throws {
+        var backoffSeconds = 1
+        while record.phase != .promoted {
+            var pauseMicroseconds = Self.pollMicroseconds
+            do {
+                try step()
+                record.error = record.phase == .following ? heartbeat.warning : ""
+                backoffSeconds = 1
+            } catch {
+                (record.error, archive) = ("\(error)", nil)
+                if case ArchiveError.damaged = error {
+                    backoffSeconds = min(2 * backoffSeconds, Self.backoffSecondsMax)
+                }
+                pauseMicroseconds = UInt32(backoffSeconds) * 1_000_000
+            }
+            let isNews =
+                record.phase != reported.record.phase
+                || record.error.isEmpty != reported.record.error.isEmpty
+            if isNews || record != reported.record && now() - reported.at >= Self.reportMilliseconds
+            {
+                try report()
+            }
+            usleep(pauseMicroseconds)
+        }
+    }
+
+    private func report() throws {
+        try target.perform([words("SKEIN.STANDBY", "REPORT") + [record.encoded]])
+        reported = (record, now())
+    }
+
+    private func step() throws {
+        let begun = now(CLOCK_REALTIME)
+        var reader = try archive ?? open(readOnly: true)
+        try reader.refresh()
+        archive = reader
+        // Catching up comes first, so that a standby which cannot hold the data does not end the archive.
+        var copy = try catchUp(with: reader)
+        if reader.catalog.promotion == nil, try target.standbyRecord().isPromoting {
+            reader = try open(readOnly: false)
+            _ = try reader.promote(record: identity)
+            archive = reader
+            copy = try catchUp(with: reader)
+        }
+        switch reader.catalog.promotion?.record {
+        case nil:
+            (record.phase, record.currentAt) = (.following, begun)
+            try heartbeat.observe(reader)
+        case identity?:
+            try copy.finish()
+            record.phase = .promoted
+            // There is no lag any more, so this tells `skein promote` when the data was last known to be the primary's.
+            record.currentAt = max(heartbeat.completeAt ?? 0, record.position?.time ?? 0)
+        default: record.phase = .superseded
+        }
+    }
+
+    /// Opens the archive, and throws unless the standby is empty or a copy of its cluster.
+    private func open(readOnly: Bool) throws -> ArchiveReader {
+        let reader = try openArchive(readOnly)
+        if record.source.isEmpty {
+            guard try StandbyCopy.isEmpty(target) else {
+                throw ArchiveError.refused(
+                    "this cluster has keys, functions, indexes or etcd tenants of its own; only an empty one can become a standby. To accept writes again: skein config set standby-of ''"
+                )
+            }
+            record.source = reader.identity.cluster
+        }
+        guard record.source == reader.identity.cluster else {
+            throw ArchiveError.refused(
+                "the archive is of cluster \(reader.identity.cluster), and this standby has the data of \(record.source)"
+            )
+        }
+        return reader
+    }
+
+    /// Brings the standby to the archive's latest cut.
+    private func catchUp(with reader: ArchiveReader) throws -> StandbyCopy {
+        let latest = try reader.point(named: "latest")
+        let position = StandbyRecord.Position(
+            timeline: latest.timeline.id, sequence: latest.cut.sequence, time: latest.cut.time)
+        // The standby may have the only copy of the later writes.
+        if let known = record.position, position.sequence < known.sequence,
+            position.time <= known.time
+        {
+            throw ArchiveError.refused(
+                "the archive is older than this standby's data; was it set back, or is it an old copy?"
+            )
+        }
+        if let copy, copy.isWritten, record.position == position { return copy }
+        let copy = try advanced(to: latest, in: reader) ?? reloaded(at: latest, from: reader)
+        try copy.write()
+        record.position = position
+        return copy
+    }
+
+    /// Nil if the archive's log does not lead from the standby's position to the point.
+    private func advanced(to point: RestorePoint, in reader: ArchiveReader) throws -> StandbyCopy? {
+        do {
+            if copy == nil {
+                guard let known = record.position, known.timeline == point.timeline.id else {
+                    return nil
+                }
+                let start = try reader.point(at: known.time)
+                guard start.timeline.id == known.timeline, start.cut.sequence <= known.sequence
+                else { return nil }
+                copy = try StandbyCopy(start, from: reader, into: target, hasKeys: true)
+            }
+            try copy?.advance(to: point, in: reader)
+            return copy
+        } catch let error as ArchiveError {
+            if case .storage = error { throw error }
+            // A newer base may lead past a gap, or past damage.
+            copy = nil
+            return nil
+        }
+    }
+
+    private func reloaded(at point: RestorePoint, from reader: ArchiveReader) throws -> StandbyCopy
+    {
+        let loaded = try StandbyCopy(point, from: reader, into: target, hasKeys: false)
+        (record.phase, record.position, record.error) = (.loading, nil, "")
+        try report()
+        copy = loaded
+        return loaded
+    }
+}
