@@ -266,17 +266,13 @@ extension ReplyWriter {
             written[i] = 0x20
         }
     }
-}
 
-extension ReplyWriter {
     /// A name and a number in a map.
     public mutating func field(_ name: StaticString, _ value: Int) {
         bulk(name)
         integer(Int64(value))
     }
-}
 
-extension ReplyWriter {
     /// Writes the reply to a HELP subcommand.
     public mutating func help(_ lines: [String]) {
         array(lines.count)

@@ -242,6 +242,17 @@ public struct CommandContext: ~Copyable {
         reply.error(error)
         return nil
     }
+
+    /// Parses an integer argument. Writes the error reply and returns nil if it is not an integer.
+    public mutating func integer(_ request: borrowing Request, _ position: Int) -> Int64? {
+        if let number = request.integer(at: position) { return number }
+        return refuse(ErrorText.notAnInteger)
+    }
+
+    /// Writes the arity error of a command that checks the number of its arguments itself.
+    public mutating func wrongArity(_ name: StaticString) {
+        CommandTable.writeWrongArity(name, to: &reply)
+    }
 }
 
 /// The result of a lookup with an expected type.
@@ -292,14 +303,6 @@ public enum ErrorText {
     }
 }
 
-extension CommandContext {
-    /// Parses an integer argument. Writes the error reply and returns nil if it is not an integer.
-    public mutating func integer(_ request: borrowing Request, _ position: Int) -> Int64? {
-        if let number = request.integer(at: position) { return number }
-        return refuse(ErrorText.notAnInteger)
-    }
-}
-
 /// How far the replicas of a group are, as its leader knows.
 public struct ReplicaPositions: Sendable {
     public let committed: UInt64
@@ -318,11 +321,4 @@ extension Keyspace {
     /// Redis's default for proto-max-bulk-len. It is a constant because it affects what commands do
     /// when applied, which must be equal on all nodes.
     public static let stringBytesMax = 512 << 20
-}
-
-extension CommandContext {
-    /// Writes the arity error of a command that checks the number of its arguments itself.
-    public mutating func wrongArity(_ name: StaticString) {
-        CommandTable.writeWrongArity(name, to: &reply)
-    }
 }

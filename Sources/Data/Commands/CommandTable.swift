@@ -108,6 +108,11 @@ public enum CommandTable {
         }
         return table
     }
+
+    /// The index of SKEIN.ONCE in the table.
+    public static let onceID = all.first { $0.name.description == "skein.once" }!.id
+    /// The position of the wrapped command among the arguments of SKEIN.ONCE.
+    public static let onceCommandStart = 3
 }
 
 /// An open-addressing index over the names, so that a lookup is one hash and about one comparison.
@@ -174,11 +179,4 @@ public enum CommandName {
         let span = unsafe Span(_unsafeElements: buffer)
         return unsafe _overrideLifetime(span, copying: ())
     }
-}
-
-extension CommandTable {
-    /// The index of SKEIN.ONCE in the table.
-    public static let onceID = all.first { $0.name.description == "skein.once" }!.id
-    /// The position of the wrapped command among the arguments of SKEIN.ONCE.
-    public static let onceCommandStart = 3
 }

@@ -190,9 +190,7 @@ public enum Functions {
         guard fits else { throw tooLarge }
         return (codes, policy)
     }
-}
 
-extension Functions {
     /// Whether a flush has no option, or one that Redis knows. Here both mean the same.
     public static func isFlushMode(_ request: borrowing Request) -> Bool {
         request.count == 2

@@ -56,7 +56,7 @@ public final class NodeHost {
     private let reserve: DiskReserve
     private let manager = ServiceManager()
     private var frontEnds: FrontEnds?
-    private var archiver, follower: ArchiverKeeper?
+    private var archiver, follower: ArchiverSupervisor?
     private var joining: JoinRequest?
     private var mustRecordJoin = false
 
@@ -146,10 +146,12 @@ public final class NodeHost {
     public func startFrontEnds() throws(UVError) {
         let addresses = clients.addresses(secure: engine.configuration.port == 0)
         if !addresses.isEmpty {
-            let (program, node) = (facts.programBeside("skein"), GatewayKeeper.nearest(addresses))
-            archiver = ArchiverKeeper(
+            let (program, node) = (
+                facts.programBeside("skein"), GatewaySupervisor.nearest(addresses)
+            )
+            archiver = ArchiverSupervisor(
                 program: program, node: node, token: secrets.archiverToken, log)
-            follower = ArchiverKeeper(
+            follower = ArchiverSupervisor(
                 .follower, program: program, node: node, token: secrets.followerToken, log)
         }
         frontEnds = FrontEnds(

@@ -12,6 +12,7 @@ internal import Routing
 internal import Sessions
 internal import Slots
 public import Snapshot
+internal import Snapshotting
 internal import Store
 
 /// Read-only state for tests and tools.

@@ -246,9 +246,7 @@ extension Engine {
         guard let map = membership.map, map.epoch == 0 else { return nil }
         return map.members.map { "\($0.name)=\($0.host):\($0.peerPort)" }.joined(separator: ",")
     }
-}
 
-extension Engine {
     /// Whether the host must open the cluster port, append `join yes` to the configuration file, and call
     /// `expansionPrepared`.
     public var wantsToExpand: Bool { membership.firstExpansion == .wanted }

@@ -7,6 +7,7 @@ internal import Raft
 internal import Replication
 internal import Sessions
 internal import Snapshot
+internal import Snapshotting
 
 /// SKEIN.SNAPSHOT: gives `skein backup` access to this node's snapshots, one group after the other:
 ///

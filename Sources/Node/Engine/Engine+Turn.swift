@@ -3,6 +3,7 @@ internal import Commands
 internal import Groups
 internal import Membership
 internal import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 internal import Peers
 internal import PubSub
@@ -12,6 +13,7 @@ internal import Routing
 internal import Scripting
 internal import Sessions
 internal import Settings
+internal import Snapshotting
 internal import Store
 internal import Tiering
 

@@ -5,6 +5,7 @@ internal import Coordination
 public import Groups
 public import Membership
 public import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 public import Peers
 public import Raft
@@ -13,6 +14,7 @@ public import Routing
 public import Sessions
 public import Settings
 public import Snapshot
+internal import Snapshotting
 public import Tiering
 public import WAL
 

@@ -1,12 +1,14 @@
 public import Bytes
 public import Commands
 public import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
 internal import Scripting
 internal import Settings
+internal import Snapshotting
 internal import Store
 internal import Tiering
 internal import WAL
@@ -17,7 +19,9 @@ extension Groups {
     public mutating func takeRaftEvents(
         of group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        if replicas[group].takeOvertaken() { overtaken(group, &peers, &context) }
+        if replicas[group].takeOvertaken() {
+            snapshots.overtaken(group, &replicas, &wal, &peers, &context)
+        }
         note(replicas[group].takeEvents(context.moment), of: group, &peers, &context)
     }
 
@@ -35,7 +39,7 @@ extension Groups {
             settle(splitChild, of: group, &peers, &context)
         }
         noteRetirement(of: group, &peers, &context)
-        if replicas[group].takeMark() { freeze(group, &peers, &context) }
+        if replicas[group].takeMark() { snapshots.freeze(group, &replicas, &peers, &context) }
         if group == .system { context.cluster.ahead = replicas[group].state.context.keyspace.ahead }
         if hasApplied,
             replicas[group].isLeader && isSplitStepDue(group) || isMergeStepDue(group, context)
@@ -115,7 +119,7 @@ extension Groups {
     ) {
         if replicas[group].isLeader {
             lead(group, backpressure, &peers, &context, countReceivers: countReceivers)
-            throttleBacklogs(of: group, peers, context)
+            snapshots.throttleBacklogs(of: group, &replicas, peers, context)
         } else {
             replicas[group].follow()
             if replicas[group].isWitness { handOverAsWitness(group, &context) }
@@ -226,7 +230,7 @@ extension Groups {
         }
         for fetch in replicas[group].effects.fetches { begin(fetch, of: group, peers, &context) }
         for peer in replicas[group].effects.snapshotsWanted {
-            beginSending(group, to: peer, &peers, &context)
+            snapshots.beginSending(group, to: peer, &replicas, wal, &peers, &context)
         }
         replicas[group].clearEffects()
     }
@@ -236,7 +240,8 @@ extension Groups {
     ) {
         if case .follower(let peer) = fetch.purpose {
             // If the log was truncated in the meantime, the core will ask for a snapshot instead.
-            if replaces(fetch, of: group, for: peer, peers, context) || !wal.fetch(fetch, of: group)
+            if snapshots.replaces(fetch, of: group, for: peer, &replicas, wal, peers, context)
+                || !wal.fetch(fetch, of: group)
             {
                 _ = replicas[group].fetched(nil, of: fetch, now: context.now.boot)
             }
@@ -292,7 +297,7 @@ extension Groups {
     ) -> Bool {
         guard replicas[group].mayQuiesce(isAlone: peers.isEmpty, context.moment),
             !quiescence.isNear(replicas[group].nextExpiry, context),
-            !hasSnapshotWork(group, context),
+            !snapshots.hasSnapshotWork(group, replicas, wal, context),
             // A leaving replica stays active, because it learns of its removal through its probes.
             !leaving.contains(group)
         else { return false }
@@ -309,8 +314,8 @@ extension Groups {
         quiescence.isQuiescenceDue = false
         quiescence.summarizeQuiescent(replicas)
         reclaim(keyBytes: keyBytes, &context)
-        proceedSnapshots(&peers, &context)
-        limitImages(&peers, &context)
+        snapshots.proceedSnapshots(&replicas, &wal, &peers, &context)
+        snapshots.limitImages(&replicas, &peers, &context)
         if context.liveness.isLoading != snapshots.isLoading {
             context.liveness.isLoading = snapshots.isLoading
         }

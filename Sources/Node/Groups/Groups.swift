@@ -2,6 +2,7 @@ public import Bytes
 internal import Cluster
 internal import Commands
 public import NodeCore
+public import NodeWAL
 public import PeerProtocol
 public import Peers
 internal import RESP
@@ -9,6 +10,7 @@ public import Raft
 public import Replication
 internal import Settings
 public import Snapshot
+public import Snapshotting
 internal import Store
 internal import Tiering
 public import WAL
@@ -34,14 +36,12 @@ public struct Groups: ~Copyable {
 
     public var replicas = LocalReplicas()
     public var wal: NodeLog
-    public var snapshots: SnapshotBoard
+    public var snapshots: Snapshotter
     var recovered: RecoveredDirectory
     var splits = Splits()
     var merges = Merges()
     var readers = ReadReplicas()
     var archiveReads = ArchiveReads()
-    /// What the archive has, while the log is kept for it: see `truncationLimit`.
-    public var awaitedArchive: ArchiveProgress?
     /// Attempts to change the members of each group.
     var memberChanges = GroupTable<MemberChange>()
     /// Groups whose replica on this node is due to be removed.
@@ -78,7 +78,7 @@ public struct Groups: ~Copyable {
     ) {
         recovered = RecoveredDirectory(log, history)
         wal = NodeLog(log.takeWriter())
-        snapshots = SnapshotBoard(listed: listed.sorted { $0.id > $1.id }, now: context.now)
+        snapshots = Snapshotter(listed: listed.sorted { $0.id > $1.id }, now: context.now)
         groupsUnderRepair = history.distrusted.map { GroupID($0) }
         promiseLimit = PromiseLimit(history, context)
         applyAllowance = ApplyAllowance(bytesPerTurn: context.limits.applyBytesPerTurn)
@@ -174,7 +174,9 @@ public struct Groups: ~Copyable {
     public func writeBackpressure(_ context: borrowing NodeContext) -> WriteBackpressure {
         let imaged = snapshots.taking?.group
         return WriteBackpressure(
-            throttledGroup: imaged.flatMap { outrunsSnapshot($0, context) ? $0 : nil },
+            throttledGroup: imaged.flatMap {
+                snapshots.outrunsSnapshot($0, replicas, context) ? $0 : nil
+            },
             awaitsMemory: awaitsMemory(context),
             batchUntil: wal.isWriting ? wal.batchingDeadline : nil,
             isBatching: wal.mayBatch(now: context.now.boot) && !context.isShuttingDown)
@@ -186,15 +188,6 @@ public struct Groups: ~Copyable {
     }
 
     // MARK: Peers
-
-    /// How far a follower's log reaches, counting the entries that are merely on their way to it.
-    func expectedMatch(
-        of follower: FollowerStatus, in group: GroupID, _ context: borrowing NodeContext
-    ) -> LogIndex {
-        follower.match
-            + replicas[group].core.entriesInTransit(
-                to: follower.id, now: context.now.boot, liveness: context.liveness)
-    }
 
     /// Handles a new link to a peer. Anything in flight on a previous link is lost.
     public mutating func linkUp(
@@ -212,14 +205,14 @@ public struct Groups: ~Copyable {
     /// Handles a peer that has lost its link, or is new and has none yet.
     public mutating func linkDown(_ peer: NodeID) {
         busyNotices.forget(peer)
-        stopSending(to: peer)
+        snapshots.stopSending(to: peer)
         for group in replicas.ids { replicas[group].linkDown(peer) }
     }
 
     /// Drops all state for a peer that is no longer a member.
     public mutating func forget(peer: NodeID) {
         busyNotices.forget(peer)
-        stopSending(to: peer)
+        snapshots.stopSending(to: peer)
         for group in replicas.ids { replicas[group].forget(peer) }
     }
 

@@ -12,6 +12,7 @@ public import RESP
 internal import Raft
 public import Sessions
 internal import Settings
+internal import Snapshotting
 
 /// The commands that report on a node, configure it, or change its cluster. They are rare, so this target is compiled without
 /// optimization, and the engine does not wait for it to be built.
@@ -145,7 +146,7 @@ extension Engine {
             }
         case .save: return save(index)
         case .rewriteLog:
-            let hasBegun = groups.saveAll()
+            let hasBegun = groups.snapshots.saveAll()
             return reply(index) {
                 $0.simple(
                     hasBegun

@@ -10,6 +10,7 @@ internal import RESP
 internal import Raft
 internal import Replication
 internal import Sessions
+internal import Snapshotting
 
 /// DEBUG, SAVE, BGSAVE, SHUTDOWN and FAILOVER.
 extension Engine {
@@ -147,7 +148,9 @@ extension Engine {
     mutating func backgroundSave(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
         let isScheduled = request.count == 2 && request.word(1) == "schedule"
         guard request.count == 1 || isScheduled else { return reply(index, "ERR syntax error") }
-        if groups.saveAll() { return reply(index) { $0.simple("Background saving started") } }
+        if groups.snapshots.saveAll() {
+            return reply(index) { $0.simple("Background saving started") }
+        }
         guard isScheduled else { return reply(index, "ERR Background save already in progress") }
         return reply(index) { $0.simple("Background saving scheduled") }
     }

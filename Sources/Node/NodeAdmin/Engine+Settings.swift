@@ -412,17 +412,7 @@ extension Engine {
             return reply(index) { if count < 0 { $0.ok() } else { $0.integer(Int64(count)) } }
         }
     }
-}
 
-extension Directive {
-    /// It is part of the map itself, not of the map's settings.
-    fileprivate var isReplicationFactor: Bool { name == "replication-factor" }
-
-    /// Whether CONFIG SET changes it for all nodes.
-    var isOfCluster: Bool { change == .clusterWide || isReplicationFactor }
-}
-
-extension Engine {
     /// `SKEIN.PROXY TOKEN` in a cluster that has no key for tokens yet.
     mutating func issueFirstToken(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
         // Another node's key may have come first.
@@ -435,4 +425,12 @@ extension Engine {
         case .success: return clients.issueToken(index, &context)
         }
     }
+}
+
+extension Directive {
+    /// It is part of the map itself, not of the map's settings.
+    fileprivate var isReplicationFactor: Bool { name == "replication-factor" }
+
+    /// Whether CONFIG SET changes it for all nodes.
+    var isOfCluster: Bool { change == .clusterWide || isReplicationFactor }
 }

@@ -62,6 +62,15 @@ extension LocalReplicas {
     public func keeps(_ group: GroupID) -> Bool {
         contains(group) && !self[group].isWitness && !self[group].isMoving
     }
+
+    /// How far a follower's log reaches, counting the entries that are merely on their way to it.
+    public func expectedMatch(
+        of follower: FollowerStatus, in group: GroupID, _ context: borrowing NodeContext
+    ) -> LogIndex {
+        follower.match
+            + self[group].core.entriesInTransit(
+                to: follower.id, now: context.now.boot, liveness: context.liveness)
+    }
 }
 
 /// Why a leader on this node delays writes in this turn.

@@ -9,6 +9,7 @@ import Testing
 @testable import NodeCore
 @testable import Replication
 @testable import Simulator
+@testable import Snapshotting
 
 /// Useful snapshots must be kept, and useless ones removed.
 @Suite struct SnapshotSafetyTests {

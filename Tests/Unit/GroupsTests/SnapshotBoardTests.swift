@@ -5,12 +5,13 @@ import Testing
 
 @testable import Groups
 @testable import NodeCore
+@testable import Snapshotting
 
-@Suite struct SnapshotBoardTests {
+@Suite struct SnapshotterTests {
     @Test func `a transfer that a new leader resumes is acknowledged to that leader`() {
         let group = GroupID(1)
         let id = SnapshotID(group: group, index: 70, term: 2)
-        var board = SnapshotBoard(
+        var board = Snapshotter(
             listed: [], now: ClockReading(boot: Instant(nanoseconds: 0), wall: 0))
         board.add(group, [], isInherited: false)
         let isNew = [(NodeID(2), Term(2)), (NodeID(3), Term(3))].map { leader, term in
@@ -29,7 +30,7 @@ import Testing
             header: SnapshotHeader(id: id, clusterHigh: 1, clusterLow: 2), chunks: 1,
             rawBytes: 20 << 20, fileBytes: 20 << 20, rawChecksum: 0)
         var now = Instant(nanoseconds: 0)
-        var board = SnapshotBoard(listed: [], now: ClockReading(boot: now, wall: 0))
+        var board = Snapshotter(listed: [], now: ClockReading(boot: now, wall: 0))
         board.add(group, [], isInherited: false)
         board.moveBudget.refill(rate: rate, now: now)
         board.send(

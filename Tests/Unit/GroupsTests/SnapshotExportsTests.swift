@@ -4,6 +4,7 @@ import Snapshot
 import Testing
 
 @testable import Groups
+@testable import Snapshotting
 
 /// How long snapshot files are kept for clients that copy them.
 @Suite struct SnapshotExportsTests {

@@ -2,6 +2,7 @@ import Bytes
 import Testing
 
 @testable import Groups
+@testable import Snapshotting
 
 @Suite struct TransferWindowTests {
     /// An endless transfer over a link whose queue has no limit.

@@ -7,7 +7,7 @@ import UV
 
 @testable import Server
 
-@Suite(.timeLimit(.minutes(1))) struct GatewayKeeperTests {
+@Suite(.timeLimit(.minutes(1))) struct GatewaySupervisorTests {
     private let directory = TemporaryDirectory()
     private var program: String { directory.path + "/gateway" }
     private var starts: String { directory.path + "/starts" }
@@ -34,7 +34,7 @@ import UV
     @Test func `a gateway that ends is started again, and ends with the node`() throws {
         install()
         let log = Logger(try LogSink(path: directory.path + "/log", level: .info))
-        let keeper = try GatewayKeeper(program: program, arguments: ["--port", "1"], log)
+        let keeper = try GatewaySupervisor(program: program, arguments: ["--port", "1"], log)
         let first = waitForLine(1)
         #expect(first.dropFirst() == ["--port", "1"])
         #expect(kill(try #require(pid_t(first[0])), SIGKILL) == 0)
@@ -45,7 +45,7 @@ import UV
 
     @Test func `a gateway that is built later is started then`() throws {
         let sink = try LogSink(path: directory.path + "/log", level: .info)
-        let keeper = try GatewayKeeper(program: program, arguments: [], Logger(sink))
+        let keeper = try GatewaySupervisor(program: program, arguments: [], Logger(sink))
         func text() -> String { (try? TextFile.read(directory.path + "/log")) ?? "" }
         while !text().contains("gateway-not-started") { usleep(5000) }
         install()
@@ -66,7 +66,7 @@ import UV
             try Address(host: host, port: 7001)
         }
         #expect(
-            GatewayKeeper.arguments(addresses, [8081, 4466]).joined(separator: " ")
+            GatewaySupervisor.arguments(addresses, [8081, 4466]).joined(separator: " ")
                 == "--end-with-input --node \(words) --port 8081 --port 4466")
     }
 }

@@ -123,9 +123,7 @@ public struct ReplicatedState: ~Copyable {
         context.journal = nil
         applied = 0
     }
-}
 
-extension ReplicatedState {
     /// Like `dropKeys`, for `skein export`, which writes the keys first.
     public mutating func drainKeys(into converter: RDBConverter) {
         converter.drain(&context.keyspace)

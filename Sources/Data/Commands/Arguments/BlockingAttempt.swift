@@ -19,9 +19,7 @@ public struct BlockingAttempt: Sendable {
         self.key = key
         self.isLater = isLater
     }
-}
 
-extension BlockingAttempt {
     /// A timeout in milliseconds, 0 for none. One that is too long for 64 bits is clamped.
     public static func timeout(_ request: borrowing Request, at position: Int) -> Int64? {
         guard let seconds = FloatText.parseLongDouble(request[position]) else { return nil }

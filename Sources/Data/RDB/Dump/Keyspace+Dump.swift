@@ -90,6 +90,10 @@ extension Keyspace {
         }
         return writer.finish(version: DumpDialect.valkeyVersion)
     }
+
+    public func hasFieldExpiries(_ handle: KeyHandle) -> Bool {
+        kind(of: handle) == .hash && hash(handle).nextTime != nil
+    }
 }
 
 extension DumpWriter {
@@ -102,11 +106,5 @@ extension DumpWriter {
     fileprivate mutating func appendScore(_ score: Double) -> Bool {
         append(score)
         return bytes.count <= Keyspace.stringBytesMax
-    }
-}
-
-extension Keyspace {
-    public func hasFieldExpiries(_ handle: KeyHandle) -> Bool {
-        kind(of: handle) == .hash && hash(handle).nextTime != nil
     }
 }

@@ -26,6 +26,18 @@ public struct Extensions {
         guard let at = position(of: part) else { invariantFailed("\(part) is not registered") }
         return at
     }
+
+    /// The name for TYPE.
+    public func name(of kind: ValueKind) -> StaticString {
+        switch kind {
+        case .string: "string"
+        case .list: "list"
+        case .hash: "hash"
+        case .set: "set"
+        case .sortedSet: "zset"
+        default: valueType(of: kind)?.name ?? "none"
+        }
+    }
 }
 
 extension Keyspace {
@@ -100,19 +112,5 @@ extension Keyspace {
     public mutating func replace(_ part: any StatePart) {
         let at = extensions.position(ofRegistered: type(of: part))
         core.state.extensions.parts[at] = part
-    }
-}
-
-extension Extensions {
-    /// The name for TYPE.
-    public func name(of kind: ValueKind) -> StaticString {
-        switch kind {
-        case .string: "string"
-        case .list: "list"
-        case .hash: "hash"
-        case .set: "set"
-        case .sortedSet: "zset"
-        default: valueType(of: kind)?.name ?? "none"
-        }
     }
 }

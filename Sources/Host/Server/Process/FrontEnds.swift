@@ -15,7 +15,7 @@ struct FrontEnds {
     private let addresses: [Address]
     private let token: String
     private let log: Logger
-    private var running: [String: (keeper: GatewayKeeper, essentials: [String])] = [:]
+    private var running: [String: (keeper: GatewaySupervisor, essentials: [String])] = [:]
 
     /// - Parameters:
     ///   - addresses: where the node serves clients without redirecting them.
@@ -35,7 +35,7 @@ struct FrontEnds {
                 running.removeValue(forKey: role)?.keeper.stop()
                 continue
             }
-            let keeper = try GatewayKeeper(
+            let keeper = try GatewaySupervisor(
                 role: role, program: program, arguments: launch.arguments,
                 secrets: [
                     "SKEIN_GATEWAY_TOKEN=\(token)",
@@ -53,9 +53,9 @@ struct FrontEnds {
     private func http(_ configuration: Configuration) -> Launch? {
         guard !configuration.httpPorts.isEmpty else { return nil }
         return Launch(
-            arguments: GatewayKeeper.arguments(addresses, configuration.httpPorts)
-                + GatewayKeeper.arguments(configuration),
-            essentials: GatewayKeeper.tlsArguments(
+            arguments: GatewaySupervisor.arguments(addresses, configuration.httpPorts)
+                + GatewaySupervisor.arguments(configuration),
+            essentials: GatewaySupervisor.tlsArguments(
                 configuration, usesTLS: configuration.gateway.usesTLS))
     }
 
@@ -64,11 +64,11 @@ struct FrontEnds {
         let etcd = configuration.etcd
         guard !etcd.listeners.isEmpty else { return nil }
         let essentials =
-            GatewayKeeper.flags(configuration, usesTLS: etcd.usesTLS)
-            + GatewayKeeper.tlsArguments(configuration, usesTLS: etcd.usesTLS, isStrict: true)
+            GatewaySupervisor.flags(configuration, usesTLS: etcd.usesTLS)
+            + GatewaySupervisor.tlsArguments(configuration, usesTLS: etcd.usesTLS, isStrict: true)
         let command = ["etcd", "--progress-interval=\(etcd.progressInterval.milliseconds)"]
         return Launch(
-            arguments: command + GatewayKeeper.arguments(addresses, []) + essentials
-                + GatewayKeeper.logArguments(configuration), essentials: essentials)
+            arguments: command + GatewaySupervisor.arguments(addresses, []) + essentials
+                + GatewaySupervisor.logArguments(configuration), essentials: essentials)
     }
 }

@@ -7,6 +7,7 @@ public import RESP
 internal import Raft
 internal import Replication
 internal import Snapshot
+internal import Snapshotting
 
 /// SKEIN.ARCHIVE: what the archiver needs of a node.
 ///

@@ -4,6 +4,7 @@ public import NodeCore
 internal import Raft
 internal import Replication
 internal import Settings
+internal import Snapshotting
 
 /// What a node knows about the archive while `archive-url` is set.
 @_spi(Admin) public struct ArchiveWatch {
@@ -40,7 +41,7 @@ extension Engine {
     /// Measures the archive's lag, and logs its changes. Call once a second, and with each report of the archiver.
     mutating func watchArchive(report: ArchiveProgress? = nil) {
         let (url, now) = (context.configuration.archive.url, context.now.boot)
-        groups.awaitedArchive = nil
+        groups.snapshots.awaitedArchive = nil
         if archive?.meter.progress.url != url { archive = nil }
         guard !url.isEmpty else { return }
         var watch = archive ?? ArchiveWatch(meter: ArchiveLag(url: url, now: now))
@@ -59,7 +60,7 @@ extension Engine {
             watch.logsErrorAt = now + ArchiveWatch.errorInterval
             context.log(.warning, "archive-failed error=\"\(progress.error)\"")
         }
-        if !isLagging { groups.awaitedArchive = progress }
+        if !isLagging { groups.snapshots.awaitedArchive = progress }
         archive = watch
     }
 

@@ -1,9 +1,11 @@
 public import Bytes
 internal import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 public import Raft
 internal import Replication
 public import Snapshot
+public import Snapshotting
 
 /// What the archiver reads of this node's replicas.
 extension Groups {
@@ -68,18 +70,10 @@ extension Groups {
     /// Whether entries that the archive awaits may be only on nodes that have left the group, which this node leads. New
     /// voters begin with a snapshot, and a small group moves faster than cuts follow each other.
     func archiveNeedsFormerVoters(of group: GroupID, _ context: borrowing NodeContext) -> Bool {
-        guard let awaitedArchive else { return false }
+        guard let awaitedArchive = snapshots.awaitedArchive else { return false }
         // A leader that has left steps down, and leaves the question to its successor.
         guard replicas[group].core.members.voters.contains(context.id) else { return true }
         return awaitedArchive.position(of: group.raw) < replicas[group].core.log.firstIndex - 1
     }
 
-    /// How far the group's log may be truncated. Snapshots can follow each other within moments, so without this limit
-    /// even an archiver that keeps up would miss entries. It never lets the WAL grow beyond 1.5 times its limit.
-    func truncationLimit(of group: GroupID, _ context: borrowing NodeContext) -> LogIndex {
-        guard let awaitedArchive, context.capacity.onDisk == .ample,
-            wal.heldBytes < context.walBytesMax / 2 * 3
-        else { return .max }
-        return awaitedArchive.position(of: group.raw)
-    }
 }

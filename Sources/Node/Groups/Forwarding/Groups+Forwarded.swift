@@ -6,6 +6,7 @@ public import Peers
 internal import RESP
 public import Raft
 internal import Replication
+internal import Snapshotting
 
 /// Handles frames from peers for this node's replicas, including the commands, reads and fragments forwarded to a
 /// leader.
@@ -44,13 +45,18 @@ extension Groups {
         case .nearRead: try receiveNearReads(body, from: peer, &peers, &context)
         case .followerAccesses: try receiveFollowerAccesses(&reader, group: group)
         case .snapshotPiece, .delegatedPiece:
-            try receiveSnapshotPiece(
-                &whole, from: peer, isDelegated: kind == .delegatedPiece, &peers, &context)
+            try snapshots.receiveSnapshotPiece(
+                &whole, from: peer, isDelegated: kind == .delegatedPiece, replicas, &peers, &context
+            )
         case .snapshotDelegation:
-            receive(try DelegationFrame(from: &reader), of: group, from: peer, &peers, &context)
-        case .snapshotProgress: try receiveSnapshotProgress(&whole, from: peer, &peers, &context)
+            snapshots.receive(
+                try DelegationFrame(from: &reader), of: group, from: peer, &replicas, wal, &peers,
+                &context)
+        case .snapshotProgress:
+            try snapshots.receiveSnapshotProgress(&whole, from: peer, &replicas, &peers, &context)
         case .snapshotPermit:
-            try receiveSnapshotPermit(&reader, group: group, from: peer, &peers, context)
+            try snapshots.receiveSnapshotPermit(
+                &reader, group: group, from: peer, replicas, &peers, context)
         case .checkDigest: try receiveCheckDigest(&whole, from: peer, &peers, &context)
         case .diverged:
             let frame = try DivergedFrame(from: &reader)
@@ -60,9 +66,12 @@ extension Groups {
         case .excessMemory:
             replicas[group].requestEviction(try ExcessReport(from: &reader), context.moment)
         case .readerDemand: try receiveReaderDemand(&reader, group: group, from: peer)
-        case .heldEntriesWanted: tellHeldEntries(of: group, to: peer, &peers, context)
+        case .heldEntriesWanted:
+            snapshots.tellHeldEntries(of: group, to: peer, replicas, &peers, context)
         case .heldEntries:
-            receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)
+            snapshots.receive(
+                try HeldEntriesFrame(from: &reader), of: group, from: peer, &replicas, wal, &context
+            )
         case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
             .compressed, .request, .reply, .readReply, .readIndex, .readIndexReply,
             .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply, .cut:
@@ -96,7 +105,8 @@ extension Groups {
         let run = try checkedRun(
             &reader, from: peer, isRead: false, needing: &version, hasScripts: &hasScripts, peers)
         guard continuesStream(header, of: peer, isRead: false, &peers, context) else { return }
-        if version > context.cluster.clusterVersion || outrunsSnapshot(group, context)
+        if version > context.cluster.clusterVersion
+            || snapshots.outrunsSnapshot(group, replicas, context)
             || awaitsMemory(context)
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {

@@ -8,6 +8,7 @@ public import Raft
 internal import Replication
 internal import Settings
 internal import Slots
+internal import Snapshotting
 
 /// Automatic splits (`RangePlan`). A group's leader suggests a split, since only it knows when the group is ready. The system
 /// group's leader logs the split unless the group limit is reached, which only it can check reliably.
@@ -21,7 +22,7 @@ extension Groups {
         guard let map = context.map, !context.isShuttingDown,
             context.capacity.onDisk == .ample,
             // Each new group needs a snapshot at once, and a node writes one at a time.
-            splits.unsaved.isEmpty
+            snapshots.unsaved.parents.isEmpty
         else { return }
         guard !suggestPolicySplit(map, peers, &context), maySplitAutomatically(map, context) else {
             return

@@ -4,6 +4,7 @@ internal import PeerProtocol
 internal import Peers
 internal import Raft
 internal import Replication
+internal import Snapshotting
 
 /// Sends consistency check digests to the leader, and its verdict to the replicas: see
 /// `ConsistencyChecker`.
@@ -74,6 +75,8 @@ extension Groups {
             replicas[group].transferLeadership(context.moment)
             return
         }
-        rebuild(group, "it differs from the majority's at entry \(index)", &peers, &context)
+        snapshots.rebuild(
+            group, "it differs from the majority's at entry \(index)", &replicas, &wal, &peers,
+            &context)
     }
 }

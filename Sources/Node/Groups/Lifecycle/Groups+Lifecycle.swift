@@ -2,12 +2,14 @@ internal import Bytes
 public import Cluster
 internal import Commands
 public import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
 internal import Settings
 internal import Slots
+internal import Snapshotting
 internal import Store
 
 /// How a node obtains its replica of the system group.
@@ -114,14 +116,15 @@ extension Groups {
                 context: CommandContext(keyspace: keyspace)), &context)
         snapshots.add(group, found.stored, isInherited: found.isInherited)
         if let usable = found.usable {
-            beginLoading(usable, into: group, isAtStart: true, &peers, &context)
+            snapshots.beginLoading(
+                usable, into: group, isAtStart: true, &replicas, &peers, &context)
         } else if recovered.takeReturn(to: group)
             || firstIndex > 1 && isArriving(in: group, context)
         {
             replicas[group].requireSnapshot(now: context.now.boot)
             context.log(.notice, "replica-returns group=\(group)")
         } else if firstIndex > 1 {
-            lackState(group, "no snapshot of it was found", peers, &context)
+            snapshots.lackState(group, "no snapshot of it was found", &replicas, peers, &context)
         }
     }
 
@@ -195,9 +198,9 @@ extension Groups {
             else {
                 return false
             }
-            if isDispensableReader(group) { return !splits.needLog(of: group) }
+            if isDispensableReader(group) { return !snapshots.unsaved.needLog(of: group) }
             // Its log may be all that this node has on disk of a group that was split off it.
-            return placement.since > 0 && !splits.needLog(of: group)
+            return placement.since > 0 && !snapshots.unsaved.needLog(of: group)
                 && !replicas[group].core.isLeader
                 && replicas[group].core.isNoMember(asOf: placement.since, term: placement.term)
         }
@@ -251,8 +254,9 @@ extension Groups {
         _ group: GroupID, after index: LogIndex, term: Term, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
-        abandonSnapshot(of: group, reason: "the group is gone", &peers, &context)
-        abandonLoad(of: group)
+        snapshots.abandonSnapshot(
+            of: group, reason: "the group is gone", &replicas, &peers, &context)
+        snapshots.abandonLoad(of: group, &replicas)
         let last = replicas[group].core.term
         let vote = replicas[group].core.vote
         let departure = Departure(
@@ -266,7 +270,8 @@ extension Groups {
         replicas[.system].discardKeys(of: &removed)
         memberChanges.remove(group)
         snapshots.remove(group)
-        splits.isGone(group)
+        splits.endBackoff(group)
+        snapshots.unsaved.remove(group)
         readers.remove(group)
         merges.retirements[group] = nil
         meters[group] = nil
@@ -283,7 +288,7 @@ extension Groups {
         memberChanges.checkInvariants(sameAs: replicas.ids)
         snapshots.groups.checkInvariants(sameAs: replicas.ids)
         for group in replicas.ids { checkReplica(group) }
-        splits.checkInvariants(replicas.ids)
+        snapshots.unsaved.checkInvariants(replicas.ids)
         wal.checkInvariants()
         snapshots.checkInvariants()
         recovered.checkInvariants()

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Cluster
 public import NodeCore
+internal import NodeWAL
 public import Raft
 internal import Replication
 

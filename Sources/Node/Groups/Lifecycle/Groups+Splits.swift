@@ -1,12 +1,14 @@
 internal import Bytes
 internal import Cluster
 public import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 public import Peers
 public import Raft
 public import Replication
 internal import Settings
 public import Slots
+internal import Snapshotting
 
 /// Splits groups: see `Splitting.swift` in `Cluster` for the steps.
 ///
@@ -189,7 +191,7 @@ extension Groups {
         _ context: borrowing NodeContext
     ) -> Bool {
         guard replicas[group].core.committedInTerm, hasFinalMembers(group, map),
-            snapshots.groups[group].holder == nil, !splits.needLog(of: group),
+            snapshots.groups[group].holder == nil, !snapshots.unsaved.needLog(of: group),
             replicas.leader(of: .system, context) != nil,
             !splits.isBackingOff(group, now: context.now.boot),
             !replicas[group].state.hasLocks(olderThan: drainTimeout(context), context.moment)
@@ -200,7 +202,7 @@ extension Groups {
         return replicas[group].core.followers.allSatisfy {
             $0.isReader || !peers.isLinked($0.id) || isMerging && !context.reaches($0.id)
                 || $0.state == .replicate
-                    && expectedMatch(of: $0, in: group, context) + Self.lagMax >= commit
+                    && replicas.expectedMatch(of: $0, in: group, context) + Self.lagMax >= commit
         }
     }
 
@@ -221,7 +223,8 @@ extension Groups {
         _ splitChild: SplitChild, of parent: GroupID, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
-        abandonSnapshot(of: parent, reason: "the group was split", &peers, &context)
+        snapshots.abandonSnapshot(
+            of: parent, reason: "the group was split", &replicas, &peers, &context)
         // The parent's snapshot still has the child's keys, and every start and every new replica would load them. The
         // next one is written when the new group no longer needs the log.
         if snapshots.groups[parent].newestIndex > 0, !replicas[parent].isWitness {
@@ -282,7 +285,7 @@ extension Groups {
         add(core, state, &context)
         snapshots.add(child, [], isInherited: false)
         snapshots.want(child)
-        splits.begin(child, from: parent)
+        snapshots.unsaved.begin(child, from: parent)
         assignReaderPhase(of: child, parent: parent, context)
         if replicas[parent].isLeader { replicas[child].core.campaignSoon(now: context.now.boot) }
     }

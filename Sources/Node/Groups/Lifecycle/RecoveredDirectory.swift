@@ -1,17 +1,8 @@
 internal import Bytes
 internal import NodeCore
+internal import NodeWAL
 internal import Raft
 internal import WAL
-
-/// What a node keeps of a group that it has left: see `Groups.removeReplica`.
-struct Departure: Equatable {
-    /// The highest term that its replica has seen, and its vote in that term.
-    var term: Term
-    var vote: NodeID?
-    /// A committed entry as of which the node was not a member, and its term.
-    var index: LogIndex
-    var indexTerm: Term
-}
 
 /// The per-group state recovered from the data directory at startup, and the state retained for groups that the node
 /// has left since.

@@ -22,8 +22,6 @@ struct Splits {
     var closedSince: [GroupID: Instant] = [:]
     /// Groups whose last attempts were cancelled: the pause after the newest one, and its end.
     private var backoffs: [GroupID: (pause: Interval, until: Instant)] = [:]
-    /// New groups without a durable snapshot here, and the parent whose log recreates their state after a crash.
-    private(set) var unsaved: [GroupID: GroupID] = [:]
     /// Set when a replica was dropped, split or loaded, which may allow a new group's replica to be created.
     var mustArrange = false
 
@@ -40,25 +38,4 @@ struct Splits {
 
     mutating func endBackoff(_ group: GroupID) { backoffs[group] = nil }
 
-    mutating func begin(_ child: GroupID, from parent: GroupID) { unsaved[child] = parent }
-
-    mutating func isSaved(_ child: GroupID) { unsaved[child] = nil }
-
-    /// The node has no replica of the group any more.
-    mutating func isGone(_ group: GroupID) {
-        unsaved[group] = nil
-        backoffs[group] = nil
-    }
-
-    /// Whether the group's log is needed up to a split, so that no snapshot may take its place.
-    func needLog(of group: GroupID) -> Bool {
-        !unsaved.isEmpty && unsaved.values.contains(group)
-    }
-
-    func checkInvariants(_ replicas: GroupIDs) {
-        for (child, parent) in unsaved {
-            invariant(replicas.contains(child), "\(child) is to be saved, and is not here")
-            invariant(child > parent, "\(child) was split off a newer group")
-        }
-    }
 }

@@ -1,12 +1,14 @@
 internal import Bytes
 internal import Cluster
 internal import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 internal import Peers
 internal import Raft
 internal import Replication
 internal import Settings
 internal import Snapshot
+internal import Snapshotting
 
 /// The end of a merge: the system group's leader drops the parents from the map, and each node then deletes them.
 extension Groups {
@@ -37,7 +39,7 @@ extension Groups {
             isUrgent = true
         }
         // The archive needs the parents' logs until it has a cut with their child.
-        if !isUrgent, awaitedArchive?.position(of: child.id) == 0 { return }
+        if !isUrgent, snapshots.awaitedArchive?.position(of: child.id) == 0 { return }
         // A witness can help a node that is behind only while it has the parents' logs.
         let needsWitness = 2 * merge.savedOn.count { !map.isWitness($0) } <= voters.count
         for node in voters where !merge.savedOn.contains(node) {

@@ -6,6 +6,7 @@ internal import Peers
 internal import Raft
 internal import Replication
 internal import Slots
+internal import Snapshotting
 
 /// How a node gets its replica of a merged group.
 ///
@@ -24,7 +25,8 @@ extension Groups {
             merges.retirements[group] !== retirement
         else { return }
         merges.retirements[group] = retirement
-        abandonSnapshot(of: group, reason: "the group was merged", &peers, &context)
+        snapshots.abandonSnapshot(
+            of: group, reason: "the group was merged", &replicas, &peers, &context)
         splits.mustArrange = true
         context.log(
             .notice,
@@ -139,7 +141,9 @@ extension Groups {
         let group = GroupID(parent.id)
         var slots = parent.slotsAtBirth
         if replicas.contains(group) {
-            if splits.unsaved.contains(where: { $0.value == group && $0.key.raw != sibling }) {
+            if snapshots.unsaved.parents.contains(where: {
+                $0.value == group && $0.key.raw != sibling
+            }) {
                 return true
             }
             guard !replicas[group].lacksState, let current = replicas[group].state.slots else {

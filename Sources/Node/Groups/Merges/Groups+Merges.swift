@@ -6,6 +6,7 @@ internal import Peers
 internal import Raft
 internal import Replication
 internal import Settings
+internal import Snapshotting
 
 /// The leaders' steps of a merge: see `Merging.swift` in `Cluster`.
 ///
@@ -74,7 +75,7 @@ extension Groups {
         guard let now = replicas[group].logTime(at: context.moment)?.time else { return false }
         let oldest = now - drainTimeout(context).milliseconds
         return replicas[group].hasState && replicas.leader(of: group, context) != nil
-            && splits.unsaved[group] == nil && snapshots.groups[group].frozen == nil
+            && snapshots.unsaved[group] == nil && snapshots.groups[group].frozen == nil
             && replicas[group].state.openTransactions(where: { $1 <= oldest }).isEmpty
     }
 

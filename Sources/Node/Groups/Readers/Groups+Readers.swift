@@ -5,6 +5,7 @@ internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
+internal import Snapshotting
 
 /// Read replicas: learners that stay learners, on the nodes in `Placement.readers`. Nothing in a group waits for them.
 ///
@@ -162,7 +163,7 @@ extension Groups {
 
     /// Whether the group's log is this node's only durable copy of a group that it votes in.
     private func holdsLogOfVoter(_ group: GroupID) -> Bool {
-        splits.unsaved.contains { $0.value == group && !isDispensableReader($0.key) }
+        snapshots.unsaved.parents.contains { $0.value == group && !isDispensableReader($0.key) }
     }
 
     /// Takes back a suspended replica that fits again, and has leaders contact the replicas that wait for them. Call once a

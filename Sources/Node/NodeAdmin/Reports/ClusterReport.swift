@@ -11,6 +11,7 @@ internal import Raft
 internal import Replication
 internal import Routing
 internal import Slots
+internal import Snapshotting
 
 /// The reply to SKEIN.NODES: the nodes as this node sees them.
 enum ClusterReport {

@@ -7,6 +7,7 @@ internal import Coordination
 internal import Groups
 internal import Membership
 internal import NodeCore
+internal import NodeWAL
 internal import PeerProtocol
 internal import Peers
 internal import PubSub
@@ -16,6 +17,7 @@ internal import Routing
 internal import Scripting
 internal import Sessions
 internal import Settings
+internal import Snapshotting
 internal import Store
 internal import Tiering
 

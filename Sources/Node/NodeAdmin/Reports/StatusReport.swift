@@ -11,6 +11,7 @@ internal import Replication
 internal import Sessions
 internal import Settings
 internal import Slots
+internal import Snapshotting
 internal import Tiering
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what

@@ -2,6 +2,7 @@ import Bytes
 import Cluster
 import Raft
 import Slots
+import Snapshotting
 
 @_spi(Admin) @testable import Engine
 @testable import Groups
@@ -30,7 +31,8 @@ extension Engine {
     }
 
     mutating func load(_ snapshot: StoredSnapshot, into group: GroupID) {
-        groups.beginLoading(snapshot, into: group, isAtStart: false, &peers, &context)
+        groups.snapshots.beginLoading(
+            snapshot, into: group, isAtStart: false, &groups.replicas, &peers, &context)
     }
 
     var health: HealthVerdict { ClusterHealth(groups.replicas, context).verdict }

@@ -1,11 +1,12 @@
-internal import Bytes
+public import Bytes
 internal import Cluster
 internal import Commands
-internal import NodeCore
+public import NodeCore
+public import NodeWAL
 internal import PeerProtocol
-internal import Peers
+public import Peers
 internal import Planning
-internal import Raft
+public import Raft
 internal import Replication
 internal import Settings
 internal import Slots
@@ -26,7 +27,7 @@ internal import Store
 /// Pieces have the link's lowest priority, so they delay neither consensus nor clients. If the link
 /// breaks, the transfer ends. When it starts again, the follower says how much it has. Transfers that only move a
 /// replica share the node's `MoveBudget`.
-extension Groups {
+extension Snapshotter {
     /// How long to wait before resending a snapshot to a follower that had no space for it.
     static let snapshotRetryTime = Interval.seconds(10)
 
@@ -39,84 +40,92 @@ extension Groups {
     // MARK: At the leader
 
     /// Starts to send the newest snapshot to a follower.
-    mutating func beginSending(
-        _ group: GroupID, to peer: NodeID, mayDelegate: Bool = true, _ peers: inout Peers,
+    public mutating func beginSending(
+        _ group: GroupID, to peer: NodeID, mayDelegate: Bool = true,
+        _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
-        snapshots.stopSending(group, to: peer)
+        stopSending(group, to: peer)
         if let at = peers.index(of: peer), peers[at].snapshotRetryAt > context.now.boot {
             // The follower's disk was too full for the last snapshot.
             replicas[group].core.snapshotFailed(at: peer)
             return
         }
         if replicas[group].core.witnesses.contains(peer) {
-            return sendOutline(of: group, to: peer, &peers, &context)
+            return sendOutline(of: group, to: peer, &replicas, &peers, &context)
         }
-        if replicas[group].isWitness { return refuseSnapshot(of: group, to: peer, &context) }
+        if replicas[group].isWitness {
+            return refuseSnapshot(of: group, to: peer, &replicas, &context)
+        }
         let floor = replicas[group].core.snapshotFloor(of: peer)
-        guard let stored = snapshots.groups[group].durable.first, stored.id.index >= floor,
-            !snapshots.groups[group].isInherited
+        guard let stored = groups[group].durable.first, stored.id.index >= floor,
+            !groups[group].isInherited
         else {
             // The newest snapshot ends before `floor`, or is inherited. A new one is worth writing
             // only if it reaches `floor`: a shorter one would be useless too, and written again and
             // again.
-            if replicas[group].state.applied >= floor { snapshots.want(group) }
+            if replicas[group].state.applied >= floor { want(group) }
             replicas[group].core.snapshotFailed(at: peer)
             return
         }
-        if awaitsSnapshot(of: group, for: peer, lacking: 1, peers, context) {
+        if awaitsSnapshot(of: group, for: peer, lacking: 1, replicas, wal, peers, context) {
             return replicas[group].core.snapshotFailed(at: peer)
         }
-        if mayDelegate, delegate(stored, for: peer, &context) { return }
-        sendFile(stored, to: peer, peers, &context)
+        if mayDelegate, delegate(stored, for: peer, replicas, &context) { return }
+        sendFile(stored, to: peer, replicas, peers, &context)
     }
 
     /// Starts to send one of this node's files.
     mutating func sendFile(
-        _ stored: StoredSnapshot, to peer: NodeID, _ peers: borrowing Peers,
-        _ context: inout NodeContext
+        _ stored: StoredSnapshot, to peer: NodeID, _ replicas: borrowing LocalReplicas,
+        _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         let trip = context.liveness.roundTrip(to: peer) ?? Interval(nanoseconds: 0)
         let isDistant = trip >= Self.distantRoundTrip || remoteRegion(of: peer, context) != nil
         context.log(.notice, "snapshot-send id=\(stored.id) peer=\(context.name(of: peer))")
-        snapshots.send(
+        send(
             stored, to: peer, leaderTerm: replicas[stored.id.group].core.term,
             pieceBytes: context.limits.snapshotPieceBytes, isDistant: isDistant,
             now: context.now.boot)
-        throttleTransfers(peers, context)
+        throttleTransfers(replicas, peers, context)
     }
 
     /// Refills the budget of `replica-move-rate`, decides anew which transfers it limits, and continues those that wait.
-    mutating func throttleTransfers(_ peers: borrowing Peers, _ context: borrowing NodeContext) {
+    mutating func throttleTransfers(
+        _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) {
         let rate = context.configuration.replicaMoveRate
         let now = context.now.boot
-        snapshots.moveBudget.refill(rate: rate, now: now)
-        let senders = replicas.active.filter { !snapshots.groups[$0].sending.isEmpty }
+        moveBudget.refill(rate: rate, now: now)
+        let senders = replicas.active.filter { !groups[$0].sending.isEmpty }
         guard !senders.isEmpty, let map = context.map else { return }
         let down = downNodesIfLimited(map, peers, context)
         for group in senders {
-            for (at, sending) in snapshots.groups[group].sending.enumerated() {
+            for (at, sending) in groups[group].sending.enumerated() {
                 // Once there is a newer snapshot, the writes are outrunning the move: its file and its log will soon be
                 // dropped, and it would start over for ever.
                 let isThrottled =
-                    sending.id.index >= snapshots.groups[group].newestIndex
-                    && down.map { isMereMove(of: group, to: sending.peer, map, down: $0) } == true
-                snapshots.resume(group, at, isThrottled: isThrottled, context.limits, now: now)
+                    sending.id.index >= groups[group].newestIndex
+                    && down.map { isMereMove(of: group, to: sending.peer, map, down: $0, replicas) }
+                        == true
+                resume(group, at, isThrottled: isThrottled, context.limits, now: now)
             }
         }
     }
 
     /// Applies `replica-move-rate` to this turn's appends. A move needs no snapshot while the log is complete.
-    mutating func throttleBacklogs(
-        of group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
+    public mutating func throttleBacklogs(
+        of group: GroupID, _ replicas: inout LocalReplicas, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
     ) {
         for learner in replicas[group].core.members.learners {
-            snapshots.moveBudget.charge(replicas[group].core.takeThrottledBytes(of: learner))
+            moveBudget.charge(replicas[group].core.takeThrottledBytes(of: learner))
             guard replicas[group].core.isSendingBacklog(to: learner), let map = context.map,
                 let down = downNodesIfLimited(map, peers, context),
-                isMereMove(of: group, to: learner, map, down: down)
+                isMereMove(of: group, to: learner, map, down: down, replicas)
             else { continue }
-            replicas[group].core.throttle(learner, toBytes: snapshots.moveBudget.allowance)
+            replicas[group].core.throttle(learner, toBytes: moveBudget.allowance)
         }
     }
 
@@ -135,7 +144,8 @@ extension Groups {
 
     /// Whether a group has its full redundancy without the replica on `peer`.
     private func isMereMove(
-        of group: GroupID, to peer: NodeID, _ map: ClusterMap, down: Set<UInt16>
+        of group: GroupID, to peer: NodeID, _ map: ClusterMap, down: Set<UInt16>,
+        _ replicas: borrowing LocalReplicas
     ) -> Bool {
         guard let target = map.placement(of: group.raw)?.target else { return false }
         let voters = replicas[group].core.members.voters.map(\.raw)
@@ -145,21 +155,21 @@ extension Groups {
 
     /// Sends a piece that the host has read to all followers that are waiting for it.
     mutating func snapshotRead(
-        _ id: SnapshotID, offset: Int, _ bytes: SharedBytes?, _ peers: inout Peers,
-        _ context: borrowing NodeContext
+        _ id: SnapshotID, offset: Int, _ bytes: SharedBytes?, _ replicas: inout LocalReplicas,
+        _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
-        guard let group = group(of: id) else { return }
+        guard let group = group(of: id, replicas) else { return }
         guard let bytes else {
-            for sending in snapshots.groups[group].sending where sending.id == id {
+            for sending in groups[group].sending where sending.id == id {
                 replicas[group].core.snapshotFailed(at: sending.peer)
             }
-            snapshots.stopSending(id)
+            stopSending(id)
             return
         }
         // Longer pieces are read for clients (`SnapshotExports`) and do not fit in a frame.
         guard bytes.count <= context.limits.snapshotPieceBytes else { return }
-        for (at, sending) in snapshots.groups[group].sending.enumerated() where sending.id == id {
-            guard let unsent = snapshots.takeUnsent(group, at, of: offset..<offset + bytes.count)
+        for (at, sending) in groups[group].sending.enumerated() where sending.id == id {
+            guard let unsent = takeUnsent(group, at, of: offset..<offset + bytes.count)
             else { continue }
             let part = (unsent.lowerBound - offset)..<(unsent.upperBound - offset)
             let header = SnapshotFrameHeader(
@@ -175,32 +185,32 @@ extension Groups {
         }
     }
 
-    mutating func receiveSnapshotProgress(
-        _ reader: inout ByteReader, from peer: NodeID, _ peers: inout Peers,
-        _ context: inout NodeContext
+    public mutating func receiveSnapshotProgress(
+        _ reader: inout ByteReader, from peer: NodeID, _ replicas: inout LocalReplicas,
+        _ peers: inout Peers, _ context: inout NodeContext
     ) throws(DecodeError) {
         let progress = try SnapshotProgressFrame(from: &reader)
         let group = GroupID(progress.header.group)
         guard replicas.contains(group),
-            let at = snapshots.groups[group].sending.firstIndex(where: { $0.peer == peer }),
-            snapshots.groups[group].sending[at].id == id(of: progress.header),
-            snapshots.groups[group].sending[at].delegation == nil,
-            snapshots.groups[group].sending[at].leaderTerm == progress.header.leaderTerm
+            let at = groups[group].sending.firstIndex(where: { $0.peer == peer }),
+            groups[group].sending[at].id == id(of: progress.header),
+            groups[group].sending[at].delegation == nil,
+            groups[group].sending[at].leaderTerm == progress.header.leaderTerm
         else { return }
-        snapshots.heard(group, at, now: context.now.boot)
+        heard(group, at, now: context.now.boot)
         switch progress.status {
         case .wants, .rewinds:
             // There is no file to read more from.
-            if snapshots.groups[group].sending[at].isOutline { return }
+            if groups[group].sending[at].isOutline { return }
             guard let offset = Int(exactly: progress.offset),
-                offset <= snapshots.groups[group].sending[at].fileBytes
+                offset <= groups[group].sending[at].fileBytes
             else { throw .invalid("snapshot offset") }
-            snapshots.acknowledged(
+            acknowledged(
                 group, at, upTo: offset, isRewind: progress.status == .rewinds, context.limits,
                 now: context.now.boot)
         case .installed:
-            let sending = snapshots.groups[group].sending[at]
-            snapshots.sent(group, to: peer)
+            let sending = groups[group].sending[at]
+            sent(group, to: peer)
             context.log(.notice, "snapshot-sent id=\(sending.id) peer=\(context.name(of: peer))")
             if let lease = sending.lease {
                 return tell(.installed(progress.offset), of: sending, to: lease.leader, &peers)
@@ -208,7 +218,7 @@ extension Groups {
             replicas[group].snapshotInstalled(
                 at: peer, index: progress.offset, now: context.now.boot)
         case .failed:
-            snapshots.stopSending(group, to: peer)
+            stopSending(group, to: peer)
             replicas[group].core.snapshotFailed(at: peer)
             if let at = peers.index(of: peer) {
                 peers.failedToStore(at, retryAt: context.now.boot + Self.snapshotRetryTime)
@@ -218,37 +228,38 @@ extension Groups {
 
     /// Abandons transfers whose follower is silent, that began in an earlier term, or whose lease has expired.
     mutating func checkTransfers(
-        _ group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
     ) {
         let term = replicas[group].core.term
         let leads = replicas[group].core.isLeader
         let now = context.now.boot
-        if !leads { snapshots.endGrant(group) }
-        if let holder = snapshots.groups[group].holder, holder.node != context.id,
+        if !leads { endGrant(group) }
+        if let holder = groups[group].holder, holder.node != context.id,
             !peers.isLinked(holder.node)
         {
-            snapshots.endGrant(group)
+            endGrant(group)
         }
-        for sending in snapshots.groups[group].sending {
+        for sending in groups[group].sending {
             let isEntitled = sending.lease.map { now < $0.until } ?? leads
             let isMine = isEntitled && sending.leaderTerm == term
             let timeout = sending.isOutline ? Self.outlineSilenceTime : Self.silenceTime
             guard !isMine || sending.heardAt + timeout <= now else { continue }
-            snapshots.stopSending(group, to: sending.peer)
+            stopSending(group, to: sending.peer)
             if isMine { replicas[group].core.snapshotFailed(at: sending.peer) }
         }
     }
 
     /// Ends transfers to a peer whose link is gone. They start again when it is back.
-    mutating func stopSending(to peer: NodeID) {
-        for group in snapshots.groups.ids { snapshots.stopSending(group, to: peer) }
+    public mutating func stopSending(to peer: NodeID) {
+        for group in groups.ids { stopSending(group, to: peer) }
     }
 
     // MARK: At the follower
 
-    mutating func receiveSnapshotPiece(
-        _ reader: inout ByteReader, from peer: NodeID, isDelegated: Bool, _ peers: inout Peers,
-        _ context: inout NodeContext
+    public mutating func receiveSnapshotPiece(
+        _ reader: inout ByteReader, from peer: NodeID, isDelegated: Bool,
+        _ replicas: borrowing LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
     ) throws(DecodeError) {
         let piece = try SnapshotPieceFrame(from: &reader)
         let group = GroupID(piece.header.group)
@@ -258,23 +269,24 @@ extension Groups {
         guard replicas.contains(group), isDelegated || replicas[group].core.leader ?? peer == peer,
             replicas[group].core.term == piece.header.leaderTerm
         else { return }
-        guard !splits.needLog(of: group) || replicas[group].lacksState else {
+        guard !unsaved.needLog(of: group) || replicas[group].lacksState else {
             return tell(.failed, id, leaderTerm: piece.header.leaderTerm, to: peer, &peers)
         }
         if !replicas[group].lacksState, replicas[group].core.commit >= id.index {
-            tellInstalled(id, leaderTerm: piece.header.leaderTerm, to: peer, &peers)
+            tellInstalled(id, leaderTerm: piece.header.leaderTerm, to: peer, replicas, &peers)
             return
         }
         // The snapshot is already durable here and being loaded.
-        if snapshots.groups[group].holds(id) { return }
-        if isDelegated, !admitsDelegate(peer, of: group, isFirstPiece: piece.offset == 0) {
+        if groups[group].holds(id) { return }
+        if isDelegated, !admitsDelegate(peer, of: group, isFirstPiece: piece.offset == 0, replicas)
+        {
             return tell(.failed, id, leaderTerm: piece.header.leaderTerm, to: peer, &peers)
         }
-        let isNew = snapshots.receive(
+        let isNew = receive(
             id, fileBytes: piece.fileBytes, from: peer, leaderTerm: piece.header.leaderTerm,
             isDelegated: isDelegated)
         if isNew { context.log(.notice, "snapshot-receive id=\(id) bytes=\(piece.fileBytes)") }
-        let have = snapshots.groups[group].receiving?.have ?? 0
+        let have = groups[group].receiving?.have ?? 0
         // After a restart of the transfer, the pieces may have other boundaries.
         let (known, count) = (have - piece.offset, piece.bytes.count)
         guard known == 0 || (0..<count).contains(known) else {
@@ -284,29 +296,33 @@ extension Groups {
             tell(.wants, id, leaderTerm: piece.header.leaderTerm, to: peer, offset: have, &peers)
             return
         }
-        snapshots.take(piece.bytes.extracting(known..<count), of: id, at: have)
+        take(piece.bytes.extracting(known..<count), of: id, at: have)
     }
 
     /// Reports to the leader how much the host has written.
-    mutating func snapshotReceived(_ id: SnapshotID, upTo offset: Int, _ peers: inout Peers) {
-        guard let group = group(of: id), let receiving = snapshots.groups[group].receiving,
+    mutating func snapshotReceived(
+        _ id: SnapshotID, upTo offset: Int, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers
+    ) {
+        guard let group = group(of: id, replicas), let receiving = groups[group].receiving,
             receiving.id == id
         else { return }
         // The report may be about another sender's file of the same name, which was abandoned.
         guard offset <= receiving.have else { return }
-        let isBehind = snapshots.received(id, upTo: offset)
+        let isBehind = received(id, upTo: offset)
         tell(
             isBehind ? .rewinds : .wants, id, leaderTerm: receiving.leaderTerm, to: receiving.from,
             offset: offset, &peers)
     }
 
     mutating func receivingFailed(
-        _ id: SnapshotID, _ reason: String, _ peers: inout Peers, _ context: inout NodeContext
+        _ id: SnapshotID, _ reason: String, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        guard let group = group(of: id), let receiving = snapshots.groups[group].receiving,
+        guard let group = group(of: id, replicas), let receiving = groups[group].receiving,
             receiving.id == id
         else { return }
-        snapshots.endReceiving(group)
+        endReceiving(group)
         context.log(.warning, "snapshot-receive-failed id=\(id) reason=\"\(reason)\"")
         tell(.failed, id, leaderTerm: receiving.leaderTerm, to: receiving.from, &peers)
     }
@@ -314,31 +330,34 @@ extension Groups {
     /// Installs a snapshot from the leader, which is now complete and durable, as this replica's
     /// state.
     mutating func snapshotArrived(
-        _ summary: SnapshotSummary, _ peers: inout Peers, _ context: inout NodeContext
+        _ summary: SnapshotSummary, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) {
         let id = summary.id
-        guard let group = group(of: id), let receiving = snapshots.groups[group].receiving,
+        guard let group = group(of: id, replicas), let receiving = groups[group].receiving,
             receiving.id == id
         else { return }
-        snapshots.endReceiving(group)
-        snapshots.keep(summary)
-        splits.isSaved(group)
+        endReceiving(group)
+        keep(summary)
+        unsaved.remove(group)
         let isNew = replicas[group].install(
             index: id.index, term: id.term, members: members(in: summary.header, &context),
             context.moment)
         if isNew {
-            snapshots.installed()
+            installed()
             // Unreadable snapshots are of the previous state, which may have had another history.
-            snapshots.dropUnread(group)
-            beginLoading(StoredSnapshot(summary), into: group, isAtStart: false, &peers, &context)
+            dropUnread(group)
+            beginLoading(
+                StoredSnapshot(summary), into: group, isAtStart: false, &replicas, &peers, &context)
         }
-        tellInstalled(id, leaderTerm: receiving.leaderTerm, to: receiving.from, &peers)
+        tellInstalled(id, leaderTerm: receiving.leaderTerm, to: receiving.from, replicas, &peers)
     }
 
     /// Tells the leader that the snapshot is installed, even if it was not needed. The leader
     /// continues after the last entry committed here.
     private func tellInstalled(
-        _ id: SnapshotID, leaderTerm: Term, to peer: NodeID, _ peers: inout Peers
+        _ id: SnapshotID, leaderTerm: Term, to peer: NodeID, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers
     ) {
         tell(
             .installed, id, leaderTerm: leaderTerm, to: peer,
@@ -347,16 +366,17 @@ extension Groups {
 
     /// Handles a snapshot file that turned out to be damaged while it was received or read.
     mutating func snapshotDamaged(
-        _ id: SnapshotID, _ reason: String, _ peers: inout Peers, _ context: inout NodeContext
+        _ id: SnapshotID, _ reason: String, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        guard let group = group(of: id) else { return }
-        if snapshots.groups[group].receiving?.id == id {
-            receivingFailed(id, reason, &peers, &context)
+        guard let group = group(of: id, replicas) else { return }
+        if groups[group].receiving?.id == id {
+            receivingFailed(id, reason, replicas, &peers, &context)
             return
         }
         context.log(.warning, "snapshot-damaged id=\(id) reason=\"\(reason)\"")
-        snapshots.discard(id)
-        snapshots.want(group)
+        discard(id)
+        want(group)
     }
 
     // MARK: Helpers
@@ -368,7 +388,7 @@ extension Groups {
         return region.isEmpty ? nil : region
     }
 
-    private func group(of id: SnapshotID) -> GroupID? {
+    private func group(of id: SnapshotID, _ replicas: borrowing LocalReplicas) -> GroupID? {
         replicas.contains(id.group) ? id.group : nil
     }
 
@@ -393,19 +413,23 @@ extension Groups {
 /// All groups share the log, so reading one group's old entries means reading every other group's too. A node that gets
 /// forty groups would have the whole log read forty times. So a leader sends a snapshot if that is much smaller than
 /// the log that it saves, and writes a new one if necessary.
-extension Groups {
+extension Snapshotter {
     /// Bytes of log that cost about as much to read as a byte of keys costs to write, send and load.
     private static let logBytesPerKeyByte = 8
 
     /// Whether the follower gets a snapshot instead of these entries, now or when it is written.
-    mutating func replaces(
-        _ fetch: LogFetch, of group: GroupID, for peer: NodeID, _ peers: borrowing Peers,
-        _ context: borrowing NodeContext
+    public mutating func replaces(
+        _ fetch: LogFetch, of group: GroupID, for peer: NodeID, _ replicas: inout LocalReplicas,
+        _ wal: borrowing NodeLog, _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) -> Bool {
-        if awaitsSnapshot(of: group, for: peer, lacking: fetch.from, peers, context) { return true }
-        let newest = snapshots.groups[group].newestIndex
+        if awaitsSnapshot(of: group, for: peer, lacking: fetch.from, replicas, wal, peers, context)
+        {
+            return true
+        }
+        let newest = groups[group].newestIndex
         guard
-            isSnapshotCheaper(than: fetch.from, upTo: newest, of: group, for: peer, peers, context)
+            isSnapshotCheaper(
+                than: fetch.from, upTo: newest, of: group, for: peer, replicas, wal, peers, context)
         else { return false }
         replicas[group].core.preferSnapshot(for: peer, upTo: newest)
         return true
@@ -414,24 +438,27 @@ extension Groups {
     /// Asks for a new snapshot if one would be cheaper than the log for a follower that lacks the entries from `first`
     /// on. Returns whether to wait for it.
     mutating func awaitsSnapshot(
-        of group: GroupID, for peer: NodeID, lacking first: LogIndex, _ peers: borrowing Peers,
+        of group: GroupID, for peer: NodeID, lacking first: LogIndex,
+        _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
     ) -> Bool {
-        let uncovered = max(first, snapshots.groups[group].newestIndex + 1)
+        let uncovered = max(first, groups[group].newestIndex + 1)
         guard context.capacity.onDisk == .ample, replicas[group].core.committedInTerm,
             !replicas[group].state.isRetired,
             isSnapshotCheaper(
-                than: uncovered, upTo: replicas[group].state.applied, of: group, for: peer, peers,
+                than: uncovered, upTo: replicas[group].state.applied, of: group, for: peer,
+                replicas, wal, peers,
                 context)
         else { return false }
-        return snapshots.wantSoon(group, now: context.now.boot)
+        return wantSoon(group, now: context.now.boot)
     }
 
     private func isSnapshotCheaper(
         than first: LogIndex, upTo last: LogIndex, of group: GroupID, for peer: NodeID,
-        _ peers: borrowing Peers, _ context: borrowing NodeContext
+        _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
     ) -> Bool {
-        guard replicas.ids.data.count > 1, !snapshots.groups[group].isInherited,
+        guard replicas.ids.data.count > 1, !groups[group].isInherited,
             // What a witness has in its log may be the only other copy.
             !replicas[group].isWitness, !replicas[group].core.witnesses.contains(peer),
             let at = peers.index(of: peer), peers[at].space == .ample,
@@ -450,17 +477,18 @@ extension Groups {
 
 /// Snapshots to and from witnesses. A witness that has fallen behind the leader's log gets a file with only the outline
 /// of the state, made in memory and sent as a single piece. So it needs no space for the keys, not even for a moment.
-extension Groups {
+extension Snapshotter {
     /// The piece or its reply counts as lost after this time.
     static let outlineSilenceTime = Interval.seconds(3)
 
     mutating func sendOutline(
-        of group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: inout NodeContext
+        of group: GroupID, to peer: NodeID, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) {
         invariant(context.map?.isWitness(peer.raw) == true, "an outline for a node with keys")
         guard replicas[group].hasState,
             replicas[group].state.applied >= max(1, replicas[group].core.snapshotFloor(of: peer)),
-            let header = snapshotHeader(of: group, context)
+            let header = snapshotHeader(of: group, replicas, context)
         else { return replicas[group].core.snapshotFailed(at: peer) }
         let outline = replicas[group].state.outline()
         var file = ByteBuffer()
@@ -471,7 +499,7 @@ extension Groups {
             group: group.raw, leaderTerm: replicas[group].core.term, index: stored.id.index,
             term: stored.id.term)
         context.log(.notice, "outline-send id=\(stored.id) peer=\(context.name(of: peer))")
-        snapshots.sendOutline(stored, to: peer, leaderTerm: frame.leaderTerm, now: context.now.boot)
+        sendOutline(stored, to: peer, leaderTerm: frame.leaderTerm, now: context.now.boot)
         peers.send(.snapshotPiece, to: peer) {
             SnapshotPieceFrame.encode(
                 frame, fileBytes: stored.fileBytes, offset: 0, piece: file.readable, into: &$0)
@@ -480,9 +508,12 @@ extension Groups {
 
     /// Handles a data node that needs entries older than this witness's log. It must wait for another data node's
     /// snapshot.
-    mutating func refuseSnapshot(of group: GroupID, to peer: NodeID, _ context: inout NodeContext) {
+    mutating func refuseSnapshot(
+        of group: GroupID, to peer: NodeID, _ replicas: inout LocalReplicas,
+        _ context: inout NodeContext
+    ) {
         replicas[group].core.snapshotFailed(at: peer)
-        guard snapshots.isFirstRefusal(group, in: replicas[group].core.term) else { return }
+        guard isFirstRefusal(group, in: replicas[group].core.term) else { return }
         context.log(
             .warning,
             "witness-cannot-help group=\(group) peer=\(context.name(of: peer)) effect=\"it waits for a snapshot from a node with keys\""

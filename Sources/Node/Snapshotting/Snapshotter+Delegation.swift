@@ -1,8 +1,9 @@
 internal import Bytes
-internal import NodeCore
-internal import PeerProtocol
-internal import Peers
-internal import Raft
+public import NodeCore
+public import NodeWAL
+public import PeerProtocol
+public import Peers
+public import Raft
 internal import Replication
 internal import Snapshot
 
@@ -20,15 +21,18 @@ internal import Snapshot
 /// 2. The delegate acts only in the leader's term, and only while the leader renews its request.
 /// 3. Whatever goes wrong, the leader sends its own snapshot. The receiver prefers that one.
 /// 4. `installed` acknowledges no entry: it only tells the leader where to probe.
-extension Groups {
-    mutating func receive(
-        _ frame: DelegationFrame, of group: GroupID, from peer: NodeID, _ peers: inout Peers,
+extension Snapshotter {
+    public mutating func receive(
+        _ frame: DelegationFrame, of group: GroupID, from peer: NodeID,
+        _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
         if replicas[group].core.isLeader {
-            return receiveReply(frame, of: group, from: peer, &peers, &context)
+            return receiveReply(frame, of: group, from: peer, &replicas, wal, &peers, &context)
         }
-        guard let step = reply(to: frame, of: group, from: peer, peers, &context) else { return }
+        guard let step = reply(to: frame, of: group, from: peer, replicas, peers, &context) else {
+            return
+        }
         let reply = DelegationFrame(term: frame.term, receiver: frame.receiver, step)
         peers.send(.snapshotDelegation, of: group, to: peer) { reply.encode(into: &$0) }
     }
@@ -45,7 +49,10 @@ extension Groups {
     // MARK: At the leader
 
     /// Chooses a replica to send its snapshot instead of `stored`. Returns false if there is none.
-    mutating func delegate(_ stored: StoredSnapshot, for peer: NodeID, _ context: inout NodeContext)
+    mutating func delegate(
+        _ stored: StoredSnapshot, for peer: NodeID, _ replicas: borrowing LocalReplicas,
+        _ context: inout NodeContext
+    )
         -> Bool
     {
         guard let region = remoteRegion(of: peer, context) else { return false }
@@ -59,12 +66,12 @@ extension Groups {
             guard follower.id != peer, remoteRegion(of: follower.id, context) == region,
                 !replicas[group].core.witnesses.contains(follower.id),
                 context.reaches(follower.id), !context.liveness.isLoading(follower.id),
-                expectedMatch(of: follower, in: group, context) >= floor
+                replicas.expectedMatch(of: follower, in: group, context) >= floor
             else { continue }
             if follower.match >= best?.match ?? 0 { best = follower }
         }
         guard let best else { return false }
-        snapshots.delegate(
+        delegate(
             stored, for: peer, Delegation(to: best.id, floor: floor, now: context.now.boot),
             leaderTerm: replicas[group].core.term, now: context.now.boot)
         context.log(.notice, "snapshot-delegate \(fields(group, peer, best.id, context))")
@@ -73,10 +80,11 @@ extension Groups {
 
     /// Renews the group's delegations, and takes over those that have failed.
     mutating func checkDelegations(
-        _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog,
+        _ peers: inout Peers, _ context: inout NodeContext
     ) {
         let now = context.now.boot
-        for sending in snapshots.groups[group].sending {
+        for sending in groups[group].sending {
             guard let delegation = sending.delegation else { continue }
             guard
                 let follower = replicas[group].core.followers.first(where: {
@@ -85,13 +93,16 @@ extension Groups {
                 follower.isLinked,
                 now - sending.heardAt < context.liveness.scaled(Delegation.silenceTime)
             else {
-                takeOver(sending, from: delegation.delegate, "unreachable", &peers, &context)
+                takeOver(
+                    sending, from: delegation.delegate, "unreachable", &replicas, wal, &peers,
+                    &context)
                 continue
             }
             if delegation.isSlow(now: now) {
-                takeOver(sending, from: delegation.delegate, "slow", &peers, &context)
+                takeOver(
+                    sending, from: delegation.delegate, "slow", &replicas, wal, &peers, &context)
             } else if now >= delegation.askAt {
-                snapshots.update(sending) { $0.delegation?.askAt = now + Delegation.askInterval }
+                update(sending) { $0.delegation?.askAt = now + Delegation.askInterval }
                 let request = DelegationFrame.Step.request(
                     floor: delegation.floor, ceiling: follower.match)
                 tell(delegation.isSending ? .renew : request, of: sending, to: follower.id, &peers)
@@ -100,28 +111,29 @@ extension Groups {
     }
 
     private mutating func receiveReply(
-        _ frame: DelegationFrame, of group: GroupID, from peer: NodeID, _ peers: inout Peers,
+        _ frame: DelegationFrame, of group: GroupID, from peer: NodeID,
+        _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
         guard frame.term == replicas[group].core.term, let sending = transfer(frame, of: group),
             sending.delegation?.delegate == peer
         else { return }
         let now = context.now.boot
-        snapshots.update(sending) { $0.heardAt = now }
+        update(sending) { $0.heardAt = now }
         switch frame.step {
         case .request, .renew: break
         case .preparing(let bytes):
-            snapshots.update(sending) {
+            update(sending) {
                 $0.delegation?.advance(to: bytes, isSending: false, now: now)
             }
         case .sending(let bytes):
-            snapshots.update(sending) {
+            update(sending) {
                 $0.delegation?.advance(to: bytes, isSending: true, now: now)
             }
-        case .throttled: snapshots.update(sending) { $0.delegation?.throttled(now: now) }
-        case .declined: takeOver(sending, from: peer, "declined", &peers, &context)
+        case .throttled: update(sending) { $0.delegation?.throttled(now: now) }
+        case .declined: takeOver(sending, from: peer, "declined", &replicas, wal, &peers, &context)
         case .installed(let index):
-            snapshots.sentByDelegate(group, to: sending.peer)
+            sentByDelegate(group, to: sending.peer)
             context.log(.notice, "snapshot-delegated \(fields(group, sending.peer, peer, context))")
             replicas[group].snapshotInstalled(at: sending.peer, index: index, now: now)
         }
@@ -129,7 +141,7 @@ extension Groups {
 
     private mutating func takeOver(
         _ sending: GroupSnapshots.Sending, from delegate: NodeID, _ reason: String,
-        _ peers: inout Peers,
+        _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
         let group = sending.id.group
@@ -137,14 +149,14 @@ extension Groups {
             .notice,
             "snapshot-delegate-failed \(fields(group, sending.peer, delegate, context)) reason=\(reason)"
         )
-        snapshots.stopSending(group, to: sending.peer)
+        stopSending(group, to: sending.peer)
         // The receiver may have been removed, or have caught up.
         guard
             replicas[group].core.followers.contains(where: {
                 $0.id == sending.peer && $0.state == .snapshot
             })
         else { return }
-        beginSending(group, to: sending.peer, mayDelegate: false, &peers, &context)
+        beginSending(group, to: sending.peer, mayDelegate: false, &replicas, wal, &peers, &context)
     }
 
     private func fields(
@@ -154,7 +166,7 @@ extension Groups {
     }
 
     private func transfer(_ frame: DelegationFrame, of group: GroupID) -> GroupSnapshots.Sending? {
-        snapshots.groups[group].sending.first {
+        groups[group].sending.first {
             $0.peer == frame.receiver && $0.leaderTerm == frame.term
         }
     }
@@ -163,8 +175,8 @@ extension Groups {
 
     /// Acts on a leader's frame. Returns nil if it is itself a reply, to a leadership that is over.
     private mutating func reply(
-        to frame: DelegationFrame, of group: GroupID, from leader: NodeID, _ peers: borrowing Peers,
-        _ context: inout NodeContext
+        to frame: DelegationFrame, of group: GroupID, from leader: NodeID,
+        _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
     ) -> DelegationFrame.Step? {
         switch frame.step {
         case .request, .renew: break
@@ -177,32 +189,33 @@ extension Groups {
         if case .request(let floor, let ceiling) = frame.step {
             // A node that has just started may have reached the leader first.
             guard peers.isLinked(frame.receiver) else { return .preparing(bytes: 0) }
-            guard let stored = snapshots.groups[group].durable.first, stored.id.index >= floor,
-                !snapshots.groups[group].isInherited
-            else { return prepareSnapshot(of: group, reaching: floor, context) }
+            guard let stored = groups[group].durable.first, stored.id.index >= floor,
+                !groups[group].isInherited
+            else { return prepareSnapshot(of: group, reaching: floor, replicas, context) }
             // The ceiling rises when this replica's acknowledgements arrive.
             guard stored.id.index <= ceiling else { return .preparing(bytes: 0) }
             if transfer(frame, of: group)?.id != stored.id {
-                snapshots.stopSending(group, to: frame.receiver)
-                sendFile(stored, to: frame.receiver, peers, &context)
+                stopSending(group, to: frame.receiver)
+                sendFile(stored, to: frame.receiver, replicas, peers, &context)
             }
         }
         guard let sending = transfer(frame, of: group) else { return .declined }
         let until = context.now.boot + context.liveness.scaled(Delegation.silenceTime)
-        snapshots.update(sending) { $0.lease = (leader, until) }
-        if sending.isThrottled, snapshots.moveBudget.allowance == 0 { return .throttled }
+        update(sending) { $0.lease = (leader, until) }
+        if sending.isThrottled, moveBudget.allowance == 0 { return .throttled }
         return .sending(bytes: sending.acknowledged)
     }
 
     private mutating func prepareSnapshot(
-        of group: GroupID, reaching floor: LogIndex, _ context: borrowing NodeContext
+        of group: GroupID, reaching floor: LogIndex, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
     ) -> DelegationFrame.Step {
         guard context.capacity.onDisk == .ample,
-            context.now.boot >= snapshots.groups[group].retryAt,
-            !replicas[group].state.isRetired, !splits.needLog(of: group)
+            context.now.boot >= groups[group].retryAt,
+            !replicas[group].state.isRetired, !unsaved.needLog(of: group)
         else { return .declined }
-        if replicas[group].state.applied >= floor { snapshots.want(group) }
-        guard let taking = snapshots.taking, taking.group == group else {
+        if replicas[group].state.applied >= floor { want(group) }
+        guard let taking, taking.group == group else {
             return .preparing(bytes: 0)
         }
         return .preparing(bytes: taking.written * SnapshotLimits.chunkBytes)
@@ -212,8 +225,10 @@ extension Groups {
 
     /// Whether a delegate's piece may begin or continue a transfer. One that the leader has given
     /// up on may still be sending, and must not displace its successor.
-    func admitsDelegate(_ peer: NodeID, of group: GroupID, isFirstPiece: Bool) -> Bool {
-        guard let receiving = snapshots.groups[group].receiving,
+    func admitsDelegate(
+        _ peer: NodeID, of group: GroupID, isFirstPiece: Bool, _ replicas: borrowing LocalReplicas
+    ) -> Bool {
+        guard let receiving = groups[group].receiving,
             receiving.leaderTerm == replicas[group].core.term
         else { return isFirstPiece }
         return receiving.isDelegated && (isFirstPiece || receiving.from == peer)

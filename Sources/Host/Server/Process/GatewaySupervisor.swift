@@ -6,14 +6,14 @@ internal import Settings
 internal import UV
 
 /// Runs `skein-gateway`, as the HTTP gateway or as the etcd front end, and starts it again whenever it ends.
-/// `ArchiverKeeper` runs its process in the same way.
+/// `ArchiverSupervisor` runs its process in the same way.
 ///
 /// A thread of its own starts the process and waits for its end, so that the node's loop never waits
 /// for either.
 ///
 /// The gateway's standard input is a pipe that only this process holds open. Its end, whether by
 /// `stop` or by the death of this process, tells the gateway to end, and the thread, too.
-final class GatewayKeeper {
+final class GatewaySupervisor {
     private let lifeline: Int32
 
     /// Throws if the thread cannot be started.

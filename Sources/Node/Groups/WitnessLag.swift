@@ -1,5 +1,6 @@
 internal import Bytes
 public import NodeCore
+internal import NodeWAL
 public import Raft
 internal import Replication
 

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import NodeCore
+internal import NodeWAL
 internal import Raft
 
 /// Keeps `NodeRecord.promised` at or above the length of every promise that may still bind this node, so that its

@@ -52,7 +52,7 @@ public struct SnapshotExports {
 
     /// Takes a piece that the host has read; nil if it failed. Returns the sessions that can
     /// continue.
-    mutating func replied(
+    public mutating func replied(
         _ id: SnapshotID, offset: Int, _ bytes: SharedBytes?
     ) -> [SessionID] {
         var ready: [SessionID] = []

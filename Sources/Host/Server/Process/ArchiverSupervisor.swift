@@ -7,7 +7,7 @@ internal import UV
 ///
 /// The process talks only to this node, as a built-in user whose password ends with the node's process. During a change of
 /// leader two may run for a moment; the archive's conditional writes let only one of them advance.
-struct ArchiverKeeper {
+struct ArchiverSupervisor {
     enum Role: String { case archiver, follower = "standby-follower" }
 
     struct Launch: Equatable {
@@ -21,7 +21,7 @@ struct ArchiverKeeper {
     private let node: String
     private let token: String
     private let log: Logger
-    private var running: (keeper: GatewayKeeper, launch: Launch)?
+    private var running: (keeper: GatewaySupervisor, launch: Launch)?
 
     /// - Parameters:
     ///   - node: the `HOST:PORT` at which this node serves clients.
@@ -40,7 +40,7 @@ struct ArchiverKeeper {
         guard wanted != running?.launch else { return }
         running.take()?.keeper.stop()
         guard let wanted else { return }
-        let keeper = try GatewayKeeper(
+        let keeper = try GatewaySupervisor(
             role: role.rawValue, program: program, arguments: wanted.arguments,
             secrets: wanted.environment, log)
         running = (keeper, wanted)

@@ -5,20 +5,23 @@ public import Snapshot
 
 /// All snapshot work on a node, and what it asks of the host's snapshot thread. A node writes one
 /// snapshot at a time, however many groups it has.
-public struct SnapshotBoard: ~Copyable {
+public struct Snapshotter: ~Copyable {
     public private(set) var groups = GroupTable<GroupSnapshots>()
     /// The snapshots that the directory held at the start, newest first.
-    private(set) var listed: [SnapshotSummary]
+    public private(set) var listed: [SnapshotSummary]
     /// The snapshot being written.
     public private(set) var taking: SnapshotTaking?
     public var exports = SnapshotExports()
+    public var unsaved = UnsavedGroups()
+    /// What the archive has, while the log is kept for it: see `truncationLimit`.
+    public var awaitedArchive: ArchiveProgress?
     var moveBudget = MoveBudget()
     /// Commands for the host's snapshot thread, in order.
     private var commands: [SnapshotCommand] = []
     /// Replicas that are still loading their snapshot after the start.
     private var loadsAtStart = 0
     /// When to check the groups again.
-    private(set) var checkAt = Instant(nanoseconds: .min)
+    public private(set) var checkAt = Instant(nanoseconds: .min)
     /// When the last snapshot became durable, in seconds since 1970. Reported by INFO and LASTSAVE.
     public private(set) var lastSaved: Int64
     public private(set) var hasFailed = false
@@ -36,7 +39,7 @@ public struct SnapshotBoard: ~Copyable {
     private static let awaitTime = Interval.seconds(10)
     private static let awaitPause = Interval.seconds(30)
 
-    init(listed: [SnapshotSummary], now: ClockReading) {
+    public init(listed: [SnapshotSummary], now: ClockReading) {
         self.listed = listed
         // As in Redis, a start counts as a save.
         lastSaved = now.wall / 1000
@@ -51,7 +54,7 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Whether the current snapshot needs another event loop turn.
-    var hasWork: Bool { taking.map { $0.hasCapacity && !$0.awaitsValue } ?? false }
+    public var hasWork: Bool { taking.map { $0.hasCapacity && !$0.awaitsValue } ?? false }
 
     /// Whether replicas still load their snapshot after the start. Clients get -LOADING until then.
     public var isLoading: Bool { loadsAtStart > 0 }
@@ -61,7 +64,7 @@ public struct SnapshotBoard: ~Copyable {
         if isHeld { groups[id.group].loading?.isHeld = true } else { ask(.loadMore(id)) }
     }
 
-    mutating func resumeLoads() {
+    public mutating func resumeLoads() {
         for group in groups.active {
             guard let load = groups[group].loading, load.isHeld else { continue }
             load.isHeld = false
@@ -72,7 +75,7 @@ public struct SnapshotBoard: ~Copyable {
     // MARK: Groups
 
     /// - Parameter stored: the group's snapshots in the directory, newest first.
-    mutating func add(_ group: GroupID, _ stored: [StoredSnapshot], isInherited: Bool) {
+    public mutating func add(_ group: GroupID, _ stored: [StoredSnapshot], isInherited: Bool) {
         var found = GroupSnapshots()
         found.durable = stored
         found.isInherited = isInherited
@@ -81,7 +84,7 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Removes a group with all its files.
-    mutating func remove(_ group: GroupID) {
+    public mutating func remove(_ group: GroupID) {
         invariant(taking?.group != group, "a group goes while its snapshot is written")
         invariant(groups[group].loading == nil, "a group goes while its state is loaded")
         for stored in groups[group].durable { ask(.remove(stored.id)) }
@@ -92,7 +95,7 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Forgets the group's files, and returns them for the caller to remove.
-    mutating func takeFiles(of group: GroupID) -> [SnapshotID] {
+    public mutating func takeFiles(of group: GroupID) -> [SnapshotID] {
         defer { listed.removeAll { $0.id.group == group } }
         guard groups.contains(group) else { return listed.map(\.id).filter { $0.group == group } }
         let durable = exchange(&groups[group].durable, with: []).map(\.id)
@@ -100,13 +103,13 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Whether the directory held snapshots of the group at the start, which are still there.
-    func hasListed(_ group: GroupID) -> Bool { listed.contains { $0.id.group == group } }
+    public func hasListed(_ group: GroupID) -> Bool { listed.contains { $0.id.group == group } }
 
     // MARK: The host
 
     public mutating func ask(_ command: SnapshotCommand) { commands.append(command) }
 
-    mutating func takeCommands(into outbox: inout Outbox) {
+    public mutating func takeCommands(into outbox: inout Outbox) {
         outbox.snapshotCommands.append(contentsOf: commands)
         commands.removeAll(keepingCapacity: true)
     }
@@ -120,7 +123,7 @@ public struct SnapshotBoard: ~Copyable {
         return true
     }
 
-    mutating func quiesce(_ group: GroupID) { groups.quiesce(group) }
+    public mutating func quiesce(_ group: GroupID) { groups.quiesce(group) }
 
     /// Makes the next check due immediately.
     public mutating func checkSoon() { checkAt = Instant(nanoseconds: .min) }
@@ -345,7 +348,7 @@ public struct SnapshotBoard: ~Copyable {
 
     /// The log on disk is to begin after an entry. Without a snapshot up to there, the state could
     /// not be restored.
-    mutating func logStarts(_ group: GroupID, after index: LogIndex) {
+    public mutating func logStarts(_ group: GroupID, after index: LogIndex) {
         invariant(
             index <= max(groups[group].newestIndex, groups[group].cutIndex),
             "the log of \(group) is cut at \(index), beyond its snapshots")
@@ -539,7 +542,7 @@ public struct SnapshotBoard: ~Copyable {
         sentCount += 1
     }
 
-    mutating func stopSending(_ group: GroupID, to peer: NodeID) {
+    public mutating func stopSending(_ group: GroupID, to peer: NodeID) {
         groups[group].sending.removeAll { $0.peer == peer }
     }
 
@@ -602,7 +605,7 @@ public struct SnapshotBoard: ~Copyable {
         return groups[group].refusedIn != term
     }
 
-    func checkInvariants() {
+    public func checkInvariants() {
         for group in groups.ids { groups[group].checkInvariants(of: group) }
         invariant(
             loadsAtStart == groups.ids.count { groups[$0].loading?.isAtStart == true },

@@ -1,7 +1,8 @@
-internal import Bytes
+public import Bytes
 internal import Cluster
 internal import Commands
 public import NodeCore
+public import NodeWAL
 public import PeerProtocol
 public import Peers
 public import Raft
@@ -24,32 +25,33 @@ internal import WAL
 /// the log still restore the state. If the log has outgrown its limit, it is truncated to the newest instead, and older
 /// snapshots that no longer connect to the log are removed. So disk use is bounded by the size of the data and the log
 /// written during two snapshot intervals.
-extension Groups {
-    /// Handles the result of one of the outbox's snapshot commands.
-    public mutating func snapshotMoved(
-        _ event: SnapshotEvent, _ peers: inout Peers, _ context: inout NodeContext
-    ) {
+extension Snapshotter {
+    /// Handles the result of one of the outbox's snapshot commands. Returns the group whose load it has completed, if any.
+    public mutating func handleEvent(
+        _ event: SnapshotEvent, _ replicas: inout LocalReplicas, _ wal: inout NodeLog,
+        _ peers: inout Peers, _ context: inout NodeContext
+    ) -> GroupID? {
         switch event {
-        case .written(let id, let chunks): snapshots.written(id, chunks: chunks)
-        case .durable(let summary): snapshotDurable(summary, &peers, &context)
-        case .failed(let id, let reason): snapshotFailed(id, reason, &peers, &context)
-        case .received(let id, let offset): snapshotReceived(id, upTo: offset, &peers)
-        case .damaged(let id, let reason): snapshotDamaged(id, reason, &peers, &context)
+        case .written(let id, let chunks): written(id, chunks: chunks)
+        case .durable(let summary): snapshotDurable(summary, &replicas, &wal, &peers, &context)
+        case .failed(let id, let reason): snapshotFailed(id, reason, &replicas, &peers, &context)
+        case .received(let id, let offset): snapshotReceived(id, upTo: offset, replicas, &peers)
+        case .damaged(let id, let reason): snapshotDamaged(id, reason, replicas, &peers, &context)
         case .loaded(let id, let bytes, let isLast):
-            snapshotLoaded(id, bytes, isLast: isLast, &peers, &context)
-        case .loadFailed(let id, let reason): loadFailed(id, reason, &peers, &context)
+            return snapshotLoaded(id, bytes, isLast: isLast, &replicas, &peers, &context)
+                ? id.group : nil
+        case .loadFailed(let id, let reason): loadFailed(id, reason, &replicas, &peers, &context)
         case .unreadable(let id, let reason, let isLoad):
-            snapshotUnreadable(id, reason, isLoad: isLoad, &peers, &context)
+            snapshotUnreadable(id, reason, isLoad: isLoad, &replicas, &peers, &context)
         case .read(let id, let offset, let bytes, _):
-            snapshotRead(id, offset: offset, bytes, &peers, context)
-            events += snapshots.exports.replied(id, offset: offset, bytes).map { .exportRead($0) }
-            archiveReads.finish(.piece(id, offset: offset), bytes)
+            snapshotRead(id, offset: offset, bytes, &replicas, &peers, context)
         case .abandoned: break
         case .removed(let id, let error):
             if let error {
                 context.log(.warning, "snapshot-not-removed id=\(id) error=\"\(error)\"")
             }
         }
+        return nil
     }
 
     /// How often a replica asks its leader for its permit, or renews it.
@@ -67,65 +69,70 @@ extension Groups {
 
     /// Runs at the end of each event loop turn: starts snapshots that are due and continues the
     /// current one.
-    mutating func proceedSnapshots(_ peers: inout Peers, _ context: inout NodeContext) {
-        if snapshots.beginCheck(now: context.now.boot) {
+    public mutating func proceedSnapshots(
+        _ replicas: inout LocalReplicas, _ wal: inout NodeLog, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        if beginCheck(now: context.now.boot) {
             wal.findOldestHolder()
-            renewPermit(&peers, context)
-            snapshots.expirePermits(renewedBefore: context.now.boot - Self.permitLease)
-            for group in isLogPressed(context) ? replicas.ids : replicas.active {
-                considerSnapshot(group, &peers, &context)
-                considerCompaction(group, peers, &context)
-                if replicas[group].isWitness { askToCut(group, &peers, context) }
-                checkTransfers(group, peers, context)
-                checkDelegations(group, &peers, &context)
+            renewPermit(replicas, &peers, context)
+            expirePermits(renewedBefore: context.now.boot - Self.permitLease)
+            for group in isLogPressed(wal, context) ? replicas.ids : replicas.active {
+                considerSnapshot(group, &replicas, wal, &peers, &context)
+                considerCompaction(group, &replicas, &wal, peers, &context)
+                if replicas[group].isWitness { askToCut(group, replicas, wal, &peers, context) }
+                checkTransfers(group, &replicas, peers, context)
+                checkDelegations(group, &replicas, wal, &peers, &context)
             }
-            throttleTransfers(peers, context)
-            snapshots.endExports(
+            throttleTransfers(replicas, peers, context)
+            endExports(
                 now: context.now.boot, isDiskTight: context.capacity.onDisk != .ample)
         }
-        writeSnapshot(context)
+        writeSnapshot(&replicas, context)
     }
 
     /// Whether the WAL is near `wal-max-size` or the disk is nearly full. Idle groups may then have to free space too.
-    func isLogPressed(_ context: borrowing NodeContext) -> Bool {
+    func isLogPressed(_ wal: borrowing NodeLog, _ context: borrowing NodeContext) -> Bool {
         wal.heldBytes > context.walBytesMax / 4 * 3
             || context.capacity.onDisk != .ample
     }
 
-    /// Whether the WAL is far beyond what snapshots should keep it to, while one is wanted and none is being written.
-    public func isSnapshotOverdue(_ context: borrowing NodeContext) -> Bool {
-        snapshots.taking == nil && snapshots.isBusy
-            && wal.heldBytes / 4 > context.walBytesMax + keyBytes() / 2
-    }
-
     /// Whether `proceedSnapshots` must look at the group even while the log has space.
-    func hasSnapshotWork(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
-        let older = snapshots.groups[group].durable.dropFirst().first?.id.index ?? 0
-        return snapshots.groups[group].isInUse || snapshots.taking?.group == group
-            || isDue(group, context) || splits.unsaved[group] != nil
+    public func hasSnapshotWork(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        let older = groups[group].durable.dropFirst().first?.id.index ?? 0
+        return groups[group].isInUse || taking?.group == group
+            || isDue(group, replicas, wal, context) || unsaved[group] != nil
             || older >= replicas[group].core.log.firstIndex
     }
 
     /// Handles BGSAVE: requests a snapshot of every group, each as soon as it has its permit. Returns
     /// false if snapshots are already being written or wanted.
     public mutating func saveAll() -> Bool {
-        guard !snapshots.isBusy else { return false }
-        snapshots.wantAll()
+        guard !isBusy else { return false }
+        wantAll()
         return true
     }
 
     // MARK: Beginning
 
-    private func isDue(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
-        let newest = snapshots.groups[group].newestIndex
+    private func isDue(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        let newest = groups[group].newestIndex
         guard replicas[group].state.applied > newest, !replicas[group].state.isRetired else {
             return false
         }
         if replicas[group].applier.loggedBytes >= context.walBytesMax / 3 { return true }
         // Its first snapshot has failed. Until it has one, its parents' logs stay, even if they fill the disk.
-        if splits.unsaved[group] != nil { return true }
+        if unsaved[group] != nil { return true }
         // While the log cannot be truncated to this snapshot, another one would free nothing.
-        if waitsToCut(group) || truncationLimit(of: group, context) < newest { return false }
+        if waitsToCut(group, replicas) || truncationLimit(of: group, wal, context) < newest {
+            return false
+        }
         if context.capacity.onDisk != .ample, wal.oldestHolder == group,
             newest == 0 || wal.firstIndex(of: group) > newest
         {
@@ -139,35 +146,39 @@ extension Groups {
     }
 
     private mutating func considerSnapshot(
-        _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog,
+        _ peers: inout Peers, _ context: inout NodeContext
     ) {
         if replicas[group].state.isRetired {
             // Its keys have left. Only its log and its older snapshots can bring them back.
-            if snapshots.groups[group].isWanted { releasePermit(of: group, &peers, context) }
+            if groups[group].isWanted { releasePermit(of: group, replicas, &peers, context) }
             return
         }
-        if !snapshots.groups[group].isWanted, isDue(group, context) { snapshots.want(group) }
-        guard snapshots.groups[group].isWanted, snapshots.taking == nil,
-            context.now.boot >= snapshots.groups[group].retryAt, context.map != nil,
+        if !groups[group].isWanted, isDue(group, replicas, wal, context) { want(group) }
+        guard groups[group].isWanted, taking == nil,
+            context.now.boot >= groups[group].retryAt, context.map != nil,
             context.cluster.muteReason == nil,
-            replicas[group].hasState, !context.isShuttingDown, !splits.needLog(of: group)
+            replicas[group].hasState, !context.isShuttingDown, !unsaved.needLog(of: group)
         else { return }
-        let newest = snapshots.groups[group].newestIndex
+        let newest = groups[group].newestIndex
         guard replicas[group].state.applied > newest else {
             // Nothing was applied since the last snapshot. An inherited one stays wanted, so that
             // it is replaced as soon as something is.
-            if !snapshots.groups[group].isInherited { releasePermit(of: group, &peers, context) }
+            if !groups[group].isInherited { releasePermit(of: group, replicas, &peers, context) }
             return
         }
-        guard !replicas[group].isRunningScript, hasPermit(group, &peers, context) else { return }
-        beginSnapshot(group, &context)
+        guard !replicas[group].isRunningScript, hasPermit(group, replicas, &peers, context) else {
+            return
+        }
+        beginSnapshot(group, &replicas, &context)
     }
 
     /// Whether this replica may write a snapshot now. Asks the leader if necessary.
     private mutating func hasPermit(
-        _ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ peers: inout Peers,
+        _ context: borrowing NodeContext
     ) -> Bool {
-        if peers.isEmpty || snapshots.groups[group].grantedAt != nil { return true }
+        if peers.isEmpty || groups[group].grantedAt != nil { return true }
         // A witness writes only an outline, which is too cheap to need a permit.
         if replicas[group].isWitness { return true }
         // No command waits for a read replica, and no voter should wait for its permit.
@@ -175,29 +186,33 @@ extension Groups {
             return true
         }
         guard let leader = replicas[group].core.leader else { return false }
-        if leader == context.id { return snapshots.grant(group, to: leader, now: context.now.boot) }
-        if snapshots.mustAskForPermit(group, every: Self.askInterval, now: context.now.boot) {
+        if leader == context.id { return grant(group, to: leader, now: context.now.boot) }
+        if mustAskForPermit(group, every: Self.askInterval, now: context.now.boot) {
             sendSnapshotPermit(.ask, group: group, to: leader, &peers)
         }
         return false
     }
 
     /// Renews the permit for the snapshot that is being written. That also tells a new leader about it.
-    private mutating func renewPermit(_ peers: inout Peers, _ context: borrowing NodeContext) {
+    private mutating func renewPermit(
+        _ replicas: borrowing LocalReplicas, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) {
         let now = context.now.boot
-        guard let taking = snapshots.taking, now < taking.startedAt + Self.turnTimeMax,
+        guard let taking, now < taking.startedAt + Self.turnTimeMax,
             !replicas[taking.group].isWitness, !replicas[taking.group].isReader,
             let leader = replicas[taking.group].core.leader
         else { return }
         if leader == context.id {
-            _ = snapshots.grant(taking.group, to: leader, now: now)
-        } else if snapshots.mustAskForPermit(taking.group, every: Self.askInterval, now: now) {
+            _ = grant(taking.group, to: leader, now: now)
+        } else if mustAskForPermit(taking.group, every: Self.askInterval, now: now) {
             sendSnapshotPermit(.ask, group: taking.group, to: leader, &peers)
         }
     }
 
     /// The header for a snapshot of the replica's state as it is now.
-    func snapshotHeader(of group: GroupID, _ context: borrowing NodeContext) -> SnapshotHeader? {
+    func snapshotHeader(
+        of group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> SnapshotHeader? {
         let index = replicas[group].state.applied
         guard let term = replicas[group].core.log.term(at: index), let map = context.map,
             let members = replicas[group].core.members(asOf: index)
@@ -208,32 +223,42 @@ extension Groups {
             members: members.since == 0 ? [] : members.encoded)
     }
 
-    private mutating func beginSnapshot(_ group: GroupID, _ context: inout NodeContext) {
-        guard let next = snapshots.groups[group].frozen ?? beginImage(of: group, context) else {
+    private mutating func beginSnapshot(
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    ) {
+        guard let next = groups[group].frozen ?? beginImage(of: group, &replicas, context) else {
             return
         }
-        snapshots.begin(next)
+        begin(next)
         context.log(.notice, "snapshot-begin id=\(next.id)")
     }
 
-    private mutating func beginImage(of group: GroupID, _ context: borrowing NodeContext)
+    private mutating func beginImage(
+        of group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
+    )
         -> SnapshotTaking?
     {
-        guard let header = snapshotHeader(of: group, context) else { return nil }
+        guard let header = snapshotHeader(of: group, replicas, context) else { return nil }
         return SnapshotTaking(header, image: replicas[group].beginImage(), now: context.now.boot)
     }
 
     /// The replica has just applied a backup's mark. Its current state becomes its next snapshot.
-    mutating func freeze(_ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext) {
-        abandonSnapshot(of: group, reason: "a backup needs a newer one", &peers, &context)
-        if let next = beginImage(of: group, context) { snapshots.freeze(next) }
+    public mutating func freeze(
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        abandonSnapshot(
+            of: group, reason: "a backup needs a newer one", &replicas, &peers, &context)
+        if let next = beginImage(of: group, &replicas, context) { freeze(next) }
     }
 
     /// Turns a slice of the image into chunks for the host. The slice grows with what the group has
     /// logged since the last one: otherwise the log could grow faster than the snapshot, without
     /// bound.
-    private mutating func writeSnapshot(_ context: borrowing NodeContext) {
-        guard let taking = snapshots.taking else { return }
+    private mutating func writeSnapshot(
+        _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
+    ) {
+        guard let taking else { return }
         let group = taking.group
         let grown = taking.growth(to: replicas[group].applier.loggedBytes)
         var budget = min(
@@ -245,7 +270,7 @@ extension Groups {
             let isOver = replicas[group].continueImage(
                 &taking.image, into: &taking.stream, budget: slice)
             budget -= max(taking.stream.count - before, 1024)
-            snapshots.giveChunks(isOver: isOver)
+            giveChunks(isOver: isOver)
             taking.awaitsValue = replicas[group].state.context.keyspace.isImageAwaitingValue
             if taking.awaitsValue { break }
         }
@@ -256,8 +281,10 @@ extension Groups {
     ///
     /// The log reaches back to the start of the previous snapshot. This limit keeps it shorter than
     /// the data plus twice `wal-max-size`, however slowly snapshots are written.
-    func outrunsSnapshot(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
-        guard let taking = snapshots.taking, taking.group == group else { return false }
+    public func outrunsSnapshot(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard let taking, taking.group == group else { return false }
         let written = taking.given * SnapshotLimits.chunkBytes
         return replicas[group].applier.loggedBytes > context.walBytesMax + written / 2
     }
@@ -266,9 +293,10 @@ extension Groups {
 
     /// Ends this replica's permit to write a snapshot, or cancels its request for one.
     private mutating func releasePermit(
-        of group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
+        of group: GroupID, _ replicas: borrowing LocalReplicas, _ peers: inout Peers,
+        _ context: borrowing NodeContext
     ) {
-        guard snapshots.releasePermit(of: group, at: context.id) else { return }
+        guard releasePermit(of: group, at: context.id) else { return }
         if let leader = replicas[group].core.leader, leader != context.id {
             sendSnapshotPermit(.done, group: group, to: leader, &peers)
         }
@@ -276,77 +304,82 @@ extension Groups {
 
     /// Abandons the group's snapshot if one is being written, and frees what the keyspace kept for
     /// it.
-    mutating func abandonSnapshot(
-        of group: GroupID, reason: String, _ peers: inout Peers, _ context: inout NodeContext
+    public mutating func abandonSnapshot(
+        of group: GroupID, reason: String, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) {
-        snapshots.forgetMark(of: group)
-        if snapshots.thaw(group) { replicas[group].abandonImage() }
-        guard let taking = snapshots.taking, taking.group == group else { return }
+        forgetMark(of: group)
+        if thaw(group) { replicas[group].abandonImage() }
+        guard let taking, taking.group == group else { return }
         replicas[group].abandonImage()
-        snapshots.abandonTaking()
+        abandonTaking()
         context.log(.notice, "snapshot-abandoned id=\(taking.id) reason=\"\(reason)\"")
-        releasePermit(of: group, &peers, context)
+        releasePermit(of: group, replicas, &peers, context)
     }
 
     /// Handles a snapshot that is now durable. It is this replica's own, or one from a leader, or one that was
     /// abandoned when the host already had all of it. The last kind does not match any state of this replica, so it is
     /// removed before the next start can find it.
     mutating func snapshotDurable(
-        _ summary: SnapshotSummary, _ peers: inout Peers, _ context: inout NodeContext
+        _ summary: SnapshotSummary, _ replicas: inout LocalReplicas, _ wal: inout NodeLog,
+        _ peers: inout Peers, _ context: inout NodeContext
     ) {
         let id = summary.id
         let group = id.group
-        guard replicas.contains(group) else { return snapshots.ask(.remove(id)) }
-        if snapshots.taking?.id == id {
-            snapshotTaken(summary, &peers, &context)
-        } else if snapshots.groups[group].receiving?.id == id {
-            snapshotArrived(summary, &peers, &context)
-        } else if !snapshots.groups[group].holds(id) {
+        guard replicas.contains(group) else { return ask(.remove(id)) }
+        if taking?.id == id {
+            snapshotTaken(summary, &replicas, &wal, &peers, &context)
+        } else if groups[group].receiving?.id == id {
+            snapshotArrived(summary, &replicas, &peers, &context)
+        } else if !groups[group].holds(id) {
             context.log(.notice, "snapshot-dropped id=\(id) reason=\"it was given up\"")
-            snapshots.discardGivenUp(id)
+            discardGivenUp(id)
         }
     }
 
     /// Handles a snapshot of this replica's own that is now durable.
     mutating func snapshotTaken(
-        _ summary: SnapshotSummary, _ peers: inout Peers, _ context: inout NodeContext
+        _ summary: SnapshotSummary, _ replicas: inout LocalReplicas, _ wal: inout NodeLog,
+        _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        guard let taking = snapshots.taking, taking.id == summary.id else { return }
-        snapshots.taken(summary, now: context.now)
+        guard let taking, taking.id == summary.id else { return }
+        taken(summary, now: context.now)
         context.log(
             .notice,
-            "snapshot-durable id=\(summary.id) bytes=\(summary.rawBytes) file=\(summary.fileBytes) ms=\(snapshots.lastDuration.milliseconds) checksum=\(summary.rawChecksum)"
+            "snapshot-durable id=\(summary.id) bytes=\(summary.rawBytes) file=\(summary.fileBytes) ms=\(lastDuration.milliseconds) checksum=\(summary.rawChecksum)"
         )
-        snapshots.keep(summary)
-        splits.isSaved(taking.group)
-        releasePermit(of: taking.group, &peers, context)
-        considerCompaction(taking.group, peers, &context)
+        keep(summary)
+        unsaved.remove(taking.group)
+        releasePermit(of: taking.group, replicas, &peers, context)
+        considerCompaction(taking.group, &replicas, &wal, peers, &context)
     }
 
     mutating func snapshotFailed(
-        _ id: SnapshotID, _ reason: String, _ peers: inout Peers, _ context: inout NodeContext
+        _ id: SnapshotID, _ reason: String, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) {
-        guard let taking = snapshots.taking, taking.id == id else {
-            receivingFailed(id, reason, &peers, &context)
+        guard let taking, taking.id == id else {
+            receivingFailed(id, reason, replicas, &peers, &context)
             return
         }
         let group = taking.group
         replicas[group].abandonImage()
-        let pause = splits.unsaved[group] == nil ? Self.retryTime : Self.unsavedRetryTime
-        snapshots.takingFailed(retryAt: context.now.boot + pause)
+        let pause = unsaved[group] == nil ? Self.retryTime : Self.unsavedRetryTime
+        takingFailed(retryAt: context.now.boot + pause)
         context.log(.warning, "snapshot-failed id=\(id) reason=\"\(reason)\"")
-        releasePermit(of: group, &peers, context)
+        releasePermit(of: group, replicas, &peers, context)
     }
 
     // MARK: The log
 
     /// Truncates the group's log as far as snapshots cover it and no connected follower needs it.
     mutating func considerCompaction(
-        _ group: GroupID, _ peers: borrowing Peers, _ context: inout NodeContext
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ wal: inout NodeLog,
+        _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         // A witness must ask the leader first: see `askToCut`.
         if replicas[group].isWitness { return }
-        let durable = snapshots.groups[group].durable
+        let durable = groups[group].durable
         guard let newest = durable.first?.id, replicas[group].hasState else { return }
         wal.findOldestHolder()
         var target = durable.count > 1 ? durable[1].id.index : 0
@@ -359,7 +392,7 @@ extension Groups {
         // The same applies when the disk is nearly full.
         let isTight = context.capacity.onDisk != .ample
         if isLong || isIdle || isTight { target = newest.index }
-        target = min(target, truncationLimit(of: group, context))
+        target = min(target, truncationLimit(of: group, wal, context))
         if replicas[group].isLeader {
             for follower in replicas[group].core.followers
             where peers.isLinked(follower.id) {
@@ -369,7 +402,7 @@ extension Groups {
                 {
                     continue
                 }
-                if let sending = snapshots.groups[group].sending.first(where: {
+                if let sending = groups[group].sending.first(where: {
                     $0.peer == follower.id
                 }) {
                     // Keep the log after the snapshot that is being sent. Otherwise the follower
@@ -383,47 +416,41 @@ extension Groups {
                 }
             }
         }
-        if isTight { dropUseless(group, &context) }
+        if isTight { dropUseless(group, wal, &context) }
         guard target >= replicas[group].core.log.firstIndex,
             target <= replicas[group].state.applied,
             target > 0
         else { return }
-        cutLog(of: group, after: target, &context)
+        cutLog(of: group, after: target, &replicas, wal, &context)
     }
 
-    mutating func cutLog(of group: GroupID, after target: LogIndex, _ context: inout NodeContext) {
+    mutating func cutLog(
+        of group: GroupID, after target: LogIndex, _ replicas: inout LocalReplicas,
+        _ wal: borrowing NodeLog, _ context: inout NodeContext
+    ) {
         replicas[group].core.compact(upTo: target)
-        snapshots.logCut(group, after: target)
+        logCut(group, after: target)
         context.log(
             .notice,
             "log-cut group=\(group) after=\(target) held=\(wal.heldBytes)")
-        snapshots.dropOld(of: group, before: replicas[group].core.log.firstIndex)
+        dropOld(of: group, before: replicas[group].core.log.firstIndex)
     }
 
     /// Removes older snapshots that no longer connect to the log on disk: no state can be restored
     /// from them.
-    private mutating func dropUseless(_ group: GroupID, _ context: inout NodeContext) {
+    private mutating func dropUseless(
+        _ group: GroupID, _ wal: borrowing NodeLog, _ context: inout NodeContext
+    ) {
         let first = wal.firstIndex(of: group)
-        for old in snapshots.groups[group].durable.dropFirst()
+        for old in groups[group].durable.dropFirst()
         where old.id.index + 1 < first
-            && !snapshots.groups[group].isSending(old.id)
+            && !groups[group].isSending(old.id)
         {
             context.log(.notice, "snapshot-dropped id=\(old.id) reason=\"the disk is full\"")
-            snapshots.discard(old.id)
+            discard(old.id)
         }
         // Unreadable ones are not needed: this process has read or written the newest.
-        snapshots.dropUnread(group)
-    }
-
-    /// The slowest follower in the group that holds the log's oldest part. Nil if none lags, or if this node does not
-    /// lead that group.
-    public var slowestFollower: NodeID? {
-        guard let group = wal.oldestHolder, replicas.contains(group) else { return nil }
-        let followers = replicas[group].core.followers.filter { !$0.isReader }
-        guard let last = followers.min(by: { $0.match < $1.match }),
-            last.match < replicas[group].core.commit
-        else { return nil }
-        return last.id
+        dropUnread(group)
     }
 
     // MARK: Permits
@@ -434,36 +461,37 @@ extension Groups {
         peers.send(.snapshotPermit, of: group, to: peer) { permit.encode(into: &$0) }
     }
 
-    mutating func receiveSnapshotPermit(
-        _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: inout Peers,
-        _ context: borrowing NodeContext
+    public mutating func receiveSnapshotPermit(
+        _ reader: inout ByteReader, group: GroupID, from peer: NodeID,
+        _ replicas: borrowing LocalReplicas, _ peers: inout Peers, _ context: borrowing NodeContext
     ) throws(DecodeError) {
         switch try SnapshotPermit(from: &reader) {
         case .ask:
             guard !replicas[group].core.members.isReader(peer) else { return }
-            guard replicas[group].isLeader, snapshots.grant(group, to: peer, now: context.now.boot)
+            guard replicas[group].isLeader, grant(group, to: peer, now: context.now.boot)
             else { return }
             sendSnapshotPermit(.grant, group: group, to: peer, &peers)
         case .grant:
             // The grant is late: the snapshot is no longer wanted, or there is another leader.
-            guard snapshots.groups[group].isWanted, replicas[group].core.leader == peer else {
+            guard groups[group].isWanted, replicas[group].core.leader == peer else {
                 sendSnapshotPermit(.done, group: group, to: peer, &peers)
                 return
             }
-            snapshots.granted(group, now: context.now.boot)
+            granted(group, now: context.now.boot)
         case .done:
-            snapshots.endGrant(group, of: peer)
+            endGrant(group, of: peer)
         }
     }
 
     /// Caps the memory that snapshots in progress may retain, and abandons any snapshot that exceeds its share.
-    mutating func limitImages(_ peers: inout Peers, _ context: inout NodeContext) {
-        let imaging = snapshots.groups.active.count {
+    public mutating func limitImages(
+        _ replicas: inout LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        let imaging = groups.active.count {
             replicas[$0].state.context.keyspace.isImaging
         }
         guard imaging > 0 else { return }
-        for group in snapshots.groups.active where replicas[group].state.context.keyspace.isImaging
-        {
+        for group in groups.active where replicas[group].state.context.keyspace.isImaging {
             if replicas[group].limitImage(toBytes: context.capacity.memory.imageBytes / imaging) {
                 continue
             }
@@ -471,8 +499,20 @@ extension Groups {
                 of: group,
                 reason:
                     "the values that have changed since it began do not fit in memory or in the store",
+                &replicas,
                 &peers, &context)
         }
+    }
+
+    /// How far the group's log may be truncated. Snapshots can follow each other within moments, so without this limit
+    /// even an archiver that keeps up would miss entries. It never lets the WAL grow beyond 1.5 times its limit.
+    func truncationLimit(
+        of group: GroupID, _ wal: borrowing NodeLog, _ context: borrowing NodeContext
+    ) -> LogIndex {
+        guard let awaitedArchive, context.capacity.onDisk == .ample,
+            wal.heldBytes < context.walBytesMax / 2 * 3
+        else { return .max }
+        return awaitedArchive.position(of: group.raw)
     }
 }
 
@@ -483,15 +523,18 @@ extension Groups {
 /// 2. If one of them takes no entries, and the log has outgrown `wal-max-size` or the disk, it truncates what the
 ///    leader has on disk, and warns. That member can then catch up only from another one with keys.
 /// 3. Without a leader that has keys it truncates nothing. Its log may be the last copy then, and does not grow.
-extension Groups {
+extension Snapshotter {
     /// Long enough for a member that is only slow to take some entries between two replies.
     private static let cutRequestInterval = Interval.milliseconds(500)
 
     /// How far the witness would like to truncate; nil if that frees nothing.
-    private func wantedCut(of group: GroupID, _ context: borrowing NodeContext) -> LogIndex? {
+    private func wantedCut(
+        of group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
+        _ context: borrowing NodeContext
+    ) -> LogIndex? {
         // As on other nodes, the older snapshot stays usable while there is space.
         guard
-            let index = snapshots.groups[group].durable.dropFirst(isLogPressed(context) ? 0 : 1)
+            let index = groups[group].durable.dropFirst(isLogPressed(wal, context) ? 0 : 1)
                 .first?.id
                 .index,
             index >= replicas[group].core.log.firstIndex, index <= replicas[group].state.applied
@@ -500,22 +543,25 @@ extension Groups {
     }
 
     /// Whether another snapshot would be useless, because this witness still waits to truncate its log to the last one.
-    func waitsToCut(_ group: GroupID) -> Bool {
+    func waitsToCut(_ group: GroupID, _ replicas: borrowing LocalReplicas) -> Bool {
         replicas[group].isWitness
-            && snapshots.groups[group].newestIndex >= replicas[group].core.log.firstIndex
+            && groups[group].newestIndex >= replicas[group].core.log.firstIndex
     }
 
-    mutating func askToCut(_ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext)
-    {
-        guard wantedCut(of: group, context) != nil,
+    mutating func askToCut(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
+        _ peers: inout Peers, _ context: borrowing NodeContext
+    ) {
+        guard wantedCut(of: group, replicas, wal, context) != nil,
             let leader = replicas.leader(of: group, context),
-            snapshots.mustAskToCut(group, every: Self.cutRequestInterval, now: context.now.boot)
+            mustAskToCut(group, every: Self.cutRequestInterval, now: context.now.boot)
         else { return }
         peers.send(.heldEntriesWanted, of: group, to: leader) { _ in }
     }
 
-    func tellHeldEntries(
-        of group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
+    public func tellHeldEntries(
+        of group: GroupID, to peer: NodeID, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
         // A new leader has not heard yet how far its followers have replicated.
         guard replicas[group].isLeader, let since = replicas[group].core.leadsSince,
@@ -527,14 +573,15 @@ extension Groups {
 
     /// On a witness, truncates the log as far as the leader's reply to `askToCut` allows.
     public mutating func receive(
-        _ held: HeldEntriesFrame, of group: GroupID, from peer: NodeID, _ context: inout NodeContext
+        _ held: HeldEntriesFrame, of group: GroupID, from peer: NodeID,
+        _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog, _ context: inout NodeContext
     ) {
         guard replicas[group].isWitness, replicas[group].core.leader == peer,
-            let wanted = wantedCut(of: group, context)
+            let wanted = wantedCut(of: group, replicas, wal, context)
         else { return }
         let first = replicas[group].core.log.firstIndex
         if held.byAll >= first {
-            return cutLog(of: group, after: min(wanted, held.byAll), &context)
+            return cutLog(of: group, after: min(wanted, held.byAll), &replicas, wal, &context)
         }
         let isFull =
             wal.bytesHeld(by: group) > context.walBytesMax
@@ -544,6 +591,6 @@ extension Groups {
             .warning,
             "witness-log-full group=\(group) effect=\"a node that is behind can catch up only from a node with keys\""
         )
-        cutLog(of: group, after: min(wanted, held.byLeader), &context)
+        cutLog(of: group, after: min(wanted, held.byLeader), &replicas, wal, &context)
     }
 }

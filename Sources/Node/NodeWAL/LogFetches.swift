@@ -1,26 +1,26 @@
-internal import Bytes
+public import Bytes
 internal import Cryptography
-internal import NodeCore
-internal import Raft
+public import NodeCore
+public import Raft
 internal import WAL
 
 /// Older entries that are being read from the log's files.
-struct LogFetches {
+public struct LogFetches {
     /// Who has asked, and for what.
-    enum Reader {
+    public enum Reader {
         case replica(LogFetch)
         case archiver(ClosedRange<LogIndex>)
     }
 
-    struct Entry {
+    public struct Entry {
         var id: LogReadID
-        var group: GroupID
-        var reader: Reader
+        public var group: GroupID
+        public var reader: Reader
         fileprivate(set) var disk: WALFetch
         fileprivate var records: RecordBox
 
         /// The entries that were read.
-        func takeRecords() -> ByteBuffer { records.bytes.take() }
+        public func takeRecords() -> ByteBuffer { records.bytes.take() }
     }
 
     /// Records read so far.
@@ -29,7 +29,7 @@ struct LogFetches {
     }
 
     /// The result of a completed read.
-    enum Progress {
+    public enum Progress {
         /// Nobody needs the entries any more.
         case unknown
         case more(LogReadRequest)

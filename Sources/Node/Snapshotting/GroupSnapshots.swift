@@ -8,13 +8,13 @@ public struct StoredSnapshot {
     public let id: SnapshotID
     public let fileBytes: Int
 
-    init(_ summary: SnapshotSummary) {
+    public init(_ summary: SnapshotSummary) {
         id = summary.id
         fileBytes = summary.fileBytes
     }
 }
 
-/// What `SnapshotBoard` knows of one group. Only the board changes it.
+/// What `Snapshotter` knows of one group. Only the board changes it.
 public struct GroupSnapshots {
     /// The durable snapshots, newest first.
     public internal(set) var durable: [StoredSnapshot] = []
@@ -25,16 +25,16 @@ public struct GroupSnapshots {
     public var newestIndex: LogIndex { durable.first?.id.index ?? 0 }
     /// The newest durable snapshot is inherited from the cluster from which `skein recover` rebuilt this one. It is not
     /// sent to peers: they never belonged to the old cluster, and would treat the file as foreign at their next start.
-    var isInherited = false
+    public var isInherited = false
     /// The index after which the log was truncated, until the truncation is written to the WAL. A durable snapshot
     /// covered the log up to here at the time, though it may have been discarded since.
     var cutIndex: LogIndex = 0
     /// A snapshot is wanted as soon as this replica has the permit.
     public internal(set) var isWanted = false
-    /// See `SnapshotBoard.wantSoon`.
+    /// See `Snapshotter.wantSoon`.
     var awaitedUntil = Instant(nanoseconds: .min)
     /// The state at a backup's mark, while it waits for its permit to be written.
-    var frozen: SnapshotTaking?
+    public var frozen: SnapshotTaking?
     /// The snapshot at the backup's mark, and its file size once it is durable. Nil if there will be none.
     public internal(set) var marked: (id: SnapshotID, fileBytes: Int?)?
     /// After a failure, no attempt is made before this moment.
@@ -44,13 +44,13 @@ public struct GroupSnapshots {
     /// When the leader granted or last renewed this replica's permit; nil if it has none.
     var grantedAt: Instant?
     /// On the leader: the replica that has the permit, and when that was granted or last renewed.
-    var holder: (node: NodeID, since: Instant)?
+    public var holder: (node: NodeID, since: Instant)?
     /// On a follower: the snapshot being received.
     var receiving: Receiving?
     /// On the leader and its delegates: the transfers to followers.
     var sending: [Sending] = []
     /// The snapshot that is becoming the replica's state.
-    var loading: SnapshotLoad?
+    public var loading: SnapshotLoad?
     /// On a witness: the earliest time to ask the leader whether it may truncate its log.
     var askToCutAt = Instant(nanoseconds: .min)
     /// On a witness: the last term in which it led a node that needed a snapshot.
@@ -143,7 +143,7 @@ public final class SnapshotTaking {
     /// Output of the image that is not part of a chunk yet.
     var stream = ByteBuffer()
     /// The image is complete and the host was told to finish the file.
-    private(set) var isFinished = false
+    public private(set) var isFinished = false
     /// The number of chunks given to the host, and how many of them it has written.
     private(set) var given = 0
     public private(set) var written = 0
@@ -159,7 +159,7 @@ public final class SnapshotTaking {
     }
 
     var id: SnapshotID { header.id }
-    var group: GroupID { id.group }
+    public var group: GroupID { id.group }
 
     /// Whether the host can take more chunks.
     var hasCapacity: Bool { !isFinished && given - written < SnapshotLimits.chunksAheadMax }
@@ -190,7 +190,7 @@ public final class SnapshotTaking {
 }
 
 /// A snapshot that is being loaded into its replica.
-final class SnapshotLoad {
+public final class SnapshotLoad {
     /// The next chunk is not requested yet, because spilling lags.
     var isHeld = false
     private static let tellInterval = Interval.seconds(1)

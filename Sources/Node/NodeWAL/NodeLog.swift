@@ -1,8 +1,8 @@
 public import Bytes
-internal import NodeCore
+public import NodeCore
 public import Raft
 public import Replication
-internal import WAL
+public import WAL
 
 /// The node's write-ahead log, shared by all its groups. It tracks what was written, how much of
 /// that is durable, and which older entries are being read.
@@ -26,18 +26,18 @@ public struct NodeLog: ~Copyable {
     private var sealedAt = Instant(nanoseconds: 0)
     private let addressOnly = AddressOnly()
 
-    init(_ writer: consuming WALWriter) { self.writer = writer }
+    public init(_ writer: consuming WALWriter) { self.writer = writer }
 
     // MARK: Writing
 
     /// The batch that collects new records.
-    var openBatch: UInt64 { writer.lastBatch + 1 }
+    public var openBatch: UInt64 { writer.lastBatch + 1 }
     /// The last sealed batch.
     public var lastBatch: UInt64 { writer.lastBatch }
     /// The last batch that is certainly on disk.
     public var durableBatch: UInt64 { writer.durableBatch }
 
-    mutating func write(_ record: NodeRecord) { record.write(to: &writer) }
+    public mutating func write(_ record: NodeRecord) { record.write(to: &writer) }
 
     /// Forces an fsync of the open batch, regardless of `appendfsync`.
     public mutating func requireSync() { writer.requireSync() }
@@ -89,12 +89,12 @@ public struct NodeLog: ~Copyable {
     }
 
     /// Registers a group's ticket, which is due when the open batch is durable.
-    mutating func add(_ ticket: IOTicket, of group: GroupID) {
+    public mutating func add(_ ticket: IOTicket, of group: GroupID) {
         tickets.add(batch: openBatch, group: group, ticket: ticket)
     }
 
     /// Turns the records of this turn into a batch; nil if there are none.
-    mutating func seal(now: Instant) -> WALBatch? {
+    public mutating func seal(now: Instant) -> WALBatch? {
         hasMoved = false
         var batch = writer.seal()
         if batch == nil, writer.needsIdleMark, sealedAt + Self.idleMarkAfter <= now {
@@ -107,7 +107,7 @@ public struct NodeLog: ~Copyable {
     /// The host has written everything up to `batch`, and synced everything up to `synced`.
     ///
     /// - Returns: the highest ticket of each group that is now due.
-    mutating func written(upTo batch: UInt64, synced: UInt64) -> [(
+    public mutating func written(upTo batch: UInt64, synced: UInt64) -> [(
         group: GroupID, ticket: IOTicket
     )] {
         invariant(batch >= writtenBatch, "batches that were written are not any more")
@@ -119,26 +119,26 @@ public struct NodeLog: ~Copyable {
     }
 
     /// Whether a write is in progress.
-    var isWriting: Bool { lastBatch > writtenBatch }
+    public var isWriting: Bool { lastBatch > writtenBatch }
 
     /// Whether queued commands may wait for the write in progress: see `WriteBackpressure`.
-    func mayBatch(now: Instant) -> Bool { isWriting && !hasMoved && now < batchingDeadline }
+    public func mayBatch(now: Instant) -> Bool { isWriting && !hasMoved && now < batchingDeadline }
 
     /// Commands wait for the write in progress no longer than this.
-    var batchingDeadline: Instant { sealedAt + EngineLimits.batchingDelayMax }
+    public var batchingDeadline: Instant { sealedAt + EngineLimits.batchingDelayMax }
 
     /// When `seal` must be called even if nothing is written.
-    var idleMarkAt: Instant? { writer.needsIdleMark ? sealedAt + Self.idleMarkAfter : nil }
+    public var idleMarkAt: Instant? { writer.needsIdleMark ? sealedAt + Self.idleMarkAfter : nil }
 
     // MARK: Reading
 
     /// Requests entries that are no longer in memory. False if the log no longer has them.
-    mutating func fetch(_ fetch: LogFetch, of group: GroupID) -> Bool {
+    public mutating func fetch(_ fetch: LogFetch, of group: GroupID) -> Bool {
         self.fetch(
             fetch.from, upTo: fetch.upTo, maxBytes: fetch.maxBytes, of: group, for: .replica(fetch))
     }
 
-    mutating func fetch(
+    public mutating func fetch(
         _ first: LogIndex, upTo last: LogIndex, maxBytes: Int, of group: GroupID,
         for reader: LogFetches.Reader
     ) -> Bool {
@@ -151,7 +151,7 @@ public struct NodeLog: ~Copyable {
     /// Takes the bytes of a read; nil means that the read failed.
     ///
     /// - Throws: `WALError` if the bytes differ from what was written.
-    mutating func read(_ id: LogReadID, _ bytes: Span<UInt8>?) throws(WALError)
+    public mutating func read(_ id: LogReadID, _ bytes: Span<UInt8>?) throws(WALError)
         -> LogFetches.Progress
     {
         guard let at = fetches.position(of: id) else { return .unknown }
@@ -162,18 +162,18 @@ public struct NodeLog: ~Copyable {
     }
 
     /// Cancels all reads of a group.
-    mutating func forgetReads(of group: GroupID) {
+    public mutating func forgetReads(of group: GroupID) {
         fetches.entries.removeAll { $0.group == group }
     }
 
     /// A new group's log begins after the entry that split it off.
-    mutating func begin(_ group: GroupID, after index: LogIndex, term: Term) {
+    public mutating func begin(_ group: GroupID, after index: LogIndex, term: Term) {
         writer.hardState(group: group, term: term, vote: nil)
         writer.start(group: group, after: index, term: term, keepingRest: false)
     }
 
     /// The node no longer takes part in a group: its entries no longer pin any segment.
-    mutating func release(_ group: GroupID, _ departure: Departure) {
+    public mutating func release(_ group: GroupID, _ departure: Departure) {
         forgetReads(of: group)
         tickets.forget(group)
         writer.hardState(group: group, term: departure.term, vote: departure.vote)
@@ -182,13 +182,13 @@ public struct NodeLog: ~Copyable {
     }
 
     /// The group is gone for good, so the record of its members need not be carried along.
-    mutating func forgetMembers(of group: GroupID) {
+    public mutating func forgetMembers(of group: GroupID) {
         NodeRecord.members(group: group.raw, []).erase(from: &writer)
     }
 
     // MARK: For the host
 
-    mutating func takeRequests(into outbox: inout Outbox) {
+    public mutating func takeRequests(into outbox: inout Outbox) {
         outbox.segmentsReleased.append(contentsOf: released)
         released.removeAll(keepingCapacity: true)
         outbox.logReads.append(contentsOf: requests)
@@ -200,7 +200,7 @@ public struct NodeLog: ~Copyable {
     public var liveBytes: Int { writer.liveBytes }
 
     /// Updates `oldestHolder` by scanning all groups, unless no batch was sealed since the last call.
-    mutating func findOldestHolder() {
+    public mutating func findOldestHolder() {
         if oldest?.asOf != lastBatch { oldest = (writer.oldestHolder, lastBatch) }
     }
 
@@ -208,13 +208,13 @@ public struct NodeLog: ~Copyable {
     public var oldestHolder: GroupID? { oldest?.holder }
     /// Bytes of the WAL that `oldestHolder` currently pins.
     public var heldBytes: Int { oldestHolder.map { writer.bytesHeld(by: $0) } ?? 0 }
-    func bytesHeld(by group: GroupID) -> Int { writer.bytesHeld(by: group) }
-    func distance(from first: LogIndex, to last: LogIndex, of group: GroupID) -> Int {
+    public func bytesHeld(by group: GroupID) -> Int { writer.bytesHeld(by: group) }
+    public func distance(from first: LogIndex, to last: LogIndex, of group: GroupID) -> Int {
         writer.distance(from: first, to: last, of: group)
     }
-    func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
+    public func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
 
-    func checkInvariants() {
+    public func checkInvariants() {
         invariant(writtenBatch <= lastBatch, "a batch was written before it was sealed")
         invariant(durableBatch <= lastBatch, "a batch is durable before it was sealed")
         invariant(requests.isEmpty, "a read of the log that the host is not told of")
