@@ -12,7 +12,7 @@ begin_tests() {
     export SKEIN_REQUIRE_ALL=1 SKEIN_SERVER="$server" SKEIN_SIM="$simulator" SKEIN_GATEWAY="$gateway"
     logs=$root/.build/test-logs
     mkdir -p "$logs"
-    passed=0 failed=0 besides='' togethers='' together_jobs='' failures='' reported='' is_built=''
+    passed=0 failed=0 skipped=0 besides='' togethers='' together_jobs='' failures='' reported='' is_built=''
     # Background commands would survive Ctrl-C.
     trap 'kill 0' INT
 
@@ -76,12 +76,13 @@ report() {
     bad=$((bad + $(grep -a '^➜ \(Suite\|Test\) .* skipped' "$log" | grep -avc 'skipped: "not applicable: ' || true)))
     # Its filters have matched nothing.
     bad=$((bad + $(grep -ac '^✔ Test run with 0 tests' "$log" || true)))
-    [ $((good + bad)) != 0 ] || good=$((1 - result))
+    left=$(grep -ac '^➜ Test .* skipped: "not applicable: ' "$log" || true)
+    [ $((good + bad + left)) != 0 ] || good=$((1 - result))
     if [ "$result" = 1 ] && [ "$bad" = 0 ]; then bad=1; fi
-    passed=$((passed + good)) failed=$((failed + bad)) reported="$reported $1=$seconds/$busy"
+    passed=$((passed + good)) failed=$((failed + bad)) skipped=$((skipped + left)) reported="$reported $1=$seconds/$busy"
     grep '^measured: ' "$log" || true
     [ "$bad" = 0 ] || failures="$failures $1"
-    say "   $good passed, $bad failed, $seconds s"
+    say "   $good passed, $bad failed, $left skipped, $seconds s"
 }
 
 # report_besides: waits for the commands that `beside` started, and reports them.
@@ -99,6 +100,7 @@ end_tests() {
         grep -a '^✘\|^➜\|error:\|^===\|FAILED' "$logs/$name.log" | uniq | head -n 40
     done
     say "seconds elapsed/on a processor:$reported" | fold -sw 160
+    [ "$skipped" = 0 ] || say "$skipped skipped, because this machine or user cannot run them"
     say "$passed passed, $failed failed${failures:+ (in$failures)}"
     [ "$failed" = 0 ]
 }

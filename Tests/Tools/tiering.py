@@ -15,7 +15,7 @@ import time
 
 from . import SERVER, nodes, trials
 from .migration.support import KINDS, Error, Load, Site, build, contents, edits, fill, wait_until_equal, wait_until_sent
-from .trials import TOOL, run, same, trial, wait
+from .trials import TOOL, NotApplicable, run, same, trial, wait
 
 LIMIT = 8 << 20
 COUNT = 10000
@@ -235,7 +235,7 @@ def on_small_disk(site, engine, megabytes, *directives):
 def shrinking_on_full_disk(site, engine):
     """Each LPOP is accepted, and makes a new version of a whole list that must go somewhere."""
     if not (cluster := on_small_disk(site, engine, 400, "request-timeout 60000")):
-        return "skipped: a small file system cannot be mounted here"
+        raise NotApplicable("a small file system cannot be mounted here")
     client, count = site.client(cluster.base), 0
     while client.many([["RPUSH", count, "a", "b", *map(value, range(100))]]) == [102]:
         count += 1
@@ -271,7 +271,7 @@ def values_outgrow_the_bound(site):
 @with_engines
 def full_disk(site, engine):
     if not (cluster := on_small_disk(site, engine, 160)):
-        return "skipped: a small file system cannot be mounted here"
+        raise NotApplicable("a small file system cannot be mounted here")
     client, count, cold = site.client(cluster.base), 0, cluster.dir + "/node1/cold"
     while not (errors := write(client, range(count, count + 100))):
         count += 100
@@ -299,7 +299,7 @@ def full_disk(site, engine):
 def disk_taken_by_others(site, engine):
     """Without a single free block, even the engine's housekeeping fails, again and again."""
     if not (cluster := on_small_disk(site, engine, 160)):
-        return "skipped: a small file system cannot be mounted here"
+        raise NotApplicable("a small file system cannot be mounted here")
     client, cold = site.client(cluster.base), cluster.dir + "/node1/cold"
     same(write(client, range(5000)), [])
     run("dd", "if=/dev/zero", "of=%s/filler" % cold, "bs=1M", code=1)

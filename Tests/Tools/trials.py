@@ -55,12 +55,25 @@ def current():
     return threading.current_thread().name
 
 
+class NotApplicable(Exception):
+    """Skips a trial that this machine cannot run."""
+
+
+def report_skip(name, reason):
+    """Prints the line by which scripts/test counts a skipped test."""
+    print('➜ Test %s skipped: "not applicable: %s"\n' % (name, reason), end="", flush=True)
+
+
 def run_trial(name, site):
     threading.current_thread().name = name
     started, directory = time.monotonic(), nodes.new_directory("skein-trial-", None)
     try:
         with contextlib.ExitStack() as cleanup:
             note = TRIALS[name](site(directory, cleanup))
+    except NotApplicable as reason:
+        shutil.rmtree(directory)
+        report_skip(name, reason)
+        return True
     except (Exception, SystemExit) as error:
         # The summary of scripts/test repeats only the first line, and that may be all that a CI service keeps.
         places = ["%s:%d" % (os.path.basename(frame.filename), frame.lineno)

@@ -60,7 +60,7 @@ def main():
 def isolate():
     """Continues in private network, mount and process namespaces, which nothing outlives."""
     if os.geteuid() != 0:
-        print('➜ Suite kubernetes skipped: "not applicable: only root can run containers"')
+        trials.report_skip("kubernetes", "only root can run containers")
         sys.exit()
     if ISOLATED not in os.environ:
         os.environ[ISOLATED] = str(os.getpid())

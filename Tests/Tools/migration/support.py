@@ -11,7 +11,7 @@ import time
 
 from .. import SLOWDOWN, nodes
 from ..resp import Connection, ConnectionLost, Null, encoded
-from ..trials import TOOL, TRIALS, wait
+from ..trials import TOOL, TRIALS, report_skip, wait
 
 
 class Error(str):
@@ -56,7 +56,7 @@ def binaries():
     """The references that this machine has, by name."""
     found = {"redis7": "redis-server", "redis8": nodes.newer_server("redis"), "valkey9": nodes.newer_server("valkey")}
     for name in [name for name in found if not found[name]]:
-        print("skipped: the trials with %s: micromamba could not install it" % name)
+        report_skip("*_" + name, "micromamba could not install that server")
         del found[name]
     return found
 

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 from ..migration.support import Error
-from ..trials import same, trial, wait
+from ..trials import NotApplicable, same, trial, wait
 from .cluster import Node
 
 
@@ -15,7 +15,7 @@ def deleting_keys_ends_a_merge_on_a_full_disk(site):
     os.mkdir(node.dir)
     if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=120m", "skein", node.dir], capture_output=True).returncode != 0:
         assert not os.environ.get("SKEIN_REQUIRE_ALL"), "a small file system cannot be mounted"
-        return "skipped: a small file system cannot be mounted here"
+        raise NotApplicable("a small file system cannot be mounted here")
     site.cleanup.callback(subprocess.run, ["umount", "--lazy", node.dir])
     client = site.client(node.start().wait_until_serving().port)
 
