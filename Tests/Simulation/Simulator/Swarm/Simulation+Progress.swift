@@ -89,18 +89,23 @@ extension Simulation {
         }
         // A snapshot that has failed is tried again after 30 seconds.
         let bound = options.healing + .seconds(30)
+        var before = snapshotsDurable
+        if advance(inSteps: checkStep, within: bound, until: { unfinished().isEmpty }) {
+            return true
+        }
         // At one byte per turn a snapshot takes seconds, and a group's replicas write theirs one after the other. So the
-        // wait continues while snapshots are completed, up to two for each replica: more would be a livelock.
+        // wait continues while snapshots are completed, up to two for each replica: more would be a livelock. They count
+        // only from here, because splits and merges during the first wait need further ones.
         let snapshotsMax =
             snapshotsDurable + 2 * presentNodes.count * (1 + (map?.groups.count ?? 0))
-        var before: Int
-        repeat {
+        while foundSoFar.isEmpty, options.limits.snapshotBytesPerTurn == 1,
+            before < snapshotsDurable, snapshotsDurable <= snapshotsMax
+        {
             before = snapshotsDurable
             if advance(inSteps: checkStep, within: bound, until: { unfinished().isEmpty }) {
                 return true
             }
-        } while foundSoFar.isEmpty && options.limits.snapshotBytesPerTurn == 1
-            && before < snapshotsDurable && snapshotsDurable <= snapshotsMax
+        }
         if foundSoFar.isEmpty { complainAboutLiveness("work does not end: \(unfinished())") }
         return false
     }
