@@ -31,6 +31,9 @@ extension Scenario {
             "forward-many-groups", "pipelines over four groups while leaders die",
             options: fourGroups, play: manyGroups),
         Scenario(
+            "forward-many-groups-by-group", "the same with pipeline-order group",
+            options: inGroupOrder(fourGroups), play: manyGroups),
+        Scenario(
             "expired-session",
             "a request of a client session that has expired comes again: it is not executed",
             play: expiredSession),

@@ -13,6 +13,9 @@ extension Scenario {
             "commands of every kind reach a retired parent, and none is overtaken by a later one",
             options: withShortLinger, play: lateCommands),
         Scenario(
+            "merge-client-late-commands-by-group", "the same with pipeline-order group",
+            options: inGroupOrder(withShortLinger), play: lateCommands),
+        Scenario(
             "merge-client-one-parent",
             "a write to all groups reaches one parent only: no key is swapped twice, and a library is loaded",
             options: withShortLinger, play: writeToOneParent),

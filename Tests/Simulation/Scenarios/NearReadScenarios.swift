@@ -28,6 +28,9 @@ extension Scenario {
             "pipelines keep their order through a split, over local and near replicas, and through a merge",
             options: readRegion, play: readRegrouped),
         Scenario(
+            "near-read-regroup-by-group", "the same with pipeline-order group",
+            options: inGroupOrder(readRegion), play: readRegrouped),
+        Scenario(
             "near-read-partner",
             "linearizable follower reads take no detour through another region",
             options: {

@@ -27,6 +27,9 @@ extension Scenario {
             "shared-reads-split", "a write to a new group does not overtake a recalled read",
             options: fiveNodes, play: recallAfterSplit),
         Scenario(
+            "shared-reads-split-by-group", "the same with pipeline-order group",
+            options: inGroupOrder(fiveNodes), play: recallAfterSplit),
+        Scenario(
             "shared-reads-load", "reads at followers count for their group's load",
             options: fiveNodes, play: meterReads),
         Scenario(

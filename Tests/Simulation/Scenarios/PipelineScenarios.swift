@@ -29,6 +29,17 @@ extension Scenario {
             options: { ordered(groups: 4) }, play: flushIsAtomic),
     ]
 
+    /// Strict order never has a client's commands in two groups at once, and so does not exercise the rules for that.
+    static func inGroupOrder(_ base: @escaping @Sendable () -> SwarmOptions)
+        -> @Sendable () -> SwarmOptions
+    {
+        {
+            var options = base()
+            options.directives["pipeline-order"] = "group"
+            return options
+        }
+    }
+
     private static func ordered(groups: Int) -> SwarmOptions {
         var options = threeNodes()
         options.groups = groups

@@ -34,6 +34,9 @@ extension Scenario {
             "a write is lost on its way to a group that is then split: the client's next one waits for it",
             play: splitBehindLostWrite),
         Scenario(
+            "split-lost-write-by-group", "the same with pipeline-order group",
+            options: inGroupOrder(threeNodes), play: splitBehindLostWrite),
+        Scenario(
             "split-map-first",
             "a node knows of a split before the group's leader does: its transactions do not wait",
             options: { weighing(nodes: 3, groups: 2) }, play: splitKnownEarly),
