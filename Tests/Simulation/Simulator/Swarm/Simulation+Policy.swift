@@ -63,7 +63,11 @@ extension Simulation {
                 return PolicyChecker.Node(
                     region: options.region(of: number), role: role, hasKeys: hasKeys(number))
             })
-        let policy = map.policy(of: group)
+        var policy = map.policy(of: group)
+        // The system group must survive whatever any data group survives.
+        if group == 0, map.policies.all.contains(where: { $0.survive == .region }) {
+            policy.survive = .region
+        }
         // Every node has the system group.
         return checker.misplacedVoter(policy)
             ?? (group == 0 ? nil : checker.misplacedReader(policy))
