@@ -65,9 +65,10 @@ public struct Route: ~Copyable {
     /// A command that has waited while others were served may use a reserve beyond the limit. Otherwise newcomers could keep
     /// it waiting forever, because progress suspends its timeout.
     public func hasCapacity(
-        isPipelined: Bool, blockedSince: Instant?, _ context: borrowing NodeContext
+        isPipelined: Bool, blockedSince: Instant?, placedReadBytes: Int = 0,
+        _ context: borrowing NodeContext
     ) -> Bool {
-        let limit = context.limits.queueBytes
+        let limit = context.limits.queueBytes - placedReadBytes
         guard isPipelined, context.configuration.queueWaitLimit == .seconds(0) else {
             let wasOvertaken = blockedSince.map { $0 <= progressAt } ?? false
             return byteCount < limit + (wasOvertaken ? max(limit / 8, 1 << 10) : 0)

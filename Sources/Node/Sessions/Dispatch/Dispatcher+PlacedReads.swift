@@ -92,12 +92,9 @@ extension Dispatcher {
         {
             return refuseOverload(&session, spec, &context)
         }
-        if let step = awaitCapacity(&session, in: router.routes[group], context) { return step }
-        guard
-            reads.replicas[group].placedReadBytes
-                < context.limits.queueBytes
-        else {
-            return blocked(&session, progressAt: router.routes[group].progressAt, context)
+        let placed = reads.replicas[group].placedReadBytes
+        if let step = awaitCapacity(&session, in: router.routes[group], beside: placed, context) {
+            return step
         }
         let number = reads.place(
             in: group, request,

@@ -364,11 +364,12 @@ extension Dispatcher {
     /// Blocks the session if a group's queue is full. Returns nil if its command may be queued.
     @inline(__always)
     mutating func awaitCapacity(
-        _ session: inout Session, in route: borrowing Route, _ context: borrowing NodeContext
+        _ session: inout Session, in route: borrowing Route, beside placedReadBytes: Int = 0,
+        _ context: borrowing NodeContext
     ) -> Step? {
         route.hasCapacity(
             isPipelined: session.pipeline.inFlight > 0,
-            blockedSince: session.pipeline.blockedSince, context)
+            blockedSince: session.pipeline.blockedSince, placedReadBytes: placedReadBytes, context)
             ? nil : blocked(&session, progressAt: route.progressAt, context)
     }
 
