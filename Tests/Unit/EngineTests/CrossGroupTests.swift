@@ -59,6 +59,16 @@ import Testing
         return node.output(client)
     }
 
+    @Test(arguments: ["COPY a b", "RENAME a b"])
+    func `a consumer that has never read stays inactive in another group`(command: String) throws {
+        let node = try Self.node(groups: 4)
+        let commands = [
+            "XGROUP CREATE a g 0 MKSTREAM", "XGROUP CREATECONSUMER a g c", command,
+            "XINFO CONSUMERS b g",
+        ]
+        #expect(try execute(commands, on: node, turns: 40).hasSuffix("inactive\r\n:-1\r\n"))
+    }
+
     @Test func `a script that EVAL has left in one group is known for the keys of all`() throws {
         let node = try Self.node(groups: 4)
         let client = try node.open()

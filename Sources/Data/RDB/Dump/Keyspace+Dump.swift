@@ -3,10 +3,17 @@ internal import Commands
 public import Store
 
 extension Keyspace {
+    /// The cluster version that introduced SKEIN.DUMP.
+    public static let losslessDumpsSince: UInt32 = 7
+
     /// The payload of DUMP for a key.
     ///
-    /// - Parameter dialect: nil leaves out the expiries of fields, so that every server takes the payload.
-    public func dump(_ handle: KeyHandle, _ dialect: DumpDialect? = .newestRedis) -> ByteBuffer {
+    /// - Parameters:
+    ///   - dialect: nil leaves out the expiries of fields, so that every server takes the payload.
+    ///   - isLossless: a stream always gets the newest format, which has its consumers' `active-time`.
+    public func dump(
+        _ handle: KeyHandle, _ dialect: DumpDialect? = .newestRedis, isLossless: Bool = false
+    ) -> ByteBuffer {
         switch kind(of: handle) {
         case .string:
             var writer = DumpWriter(.string)
@@ -46,7 +53,7 @@ extension Keyspace {
                 return writer.appendScore(score)
             }
             return writer.finish()
-        case .stream where stream(handle).dumpType(in: dialect) == .streamWithUnowned:
+        case .stream where isLossless || stream(handle).dumpType(in: dialect) == .streamWithUnowned:
             var writer = DumpWriter(.streamWithUnowned)
             stream(handle).dump(
                 as: .streamWithUnowned, to: &writer, bytesMax: Keyspace.stringBytesMax)
