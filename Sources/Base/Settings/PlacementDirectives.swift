@@ -1,5 +1,3 @@
-internal import Cluster
-
 /// The cluster's placement policy, as it was written. `PlacementPolicies` reads it.
 public struct PlacementDirectives: Sendable, Equatable {
     /// `survive`: `zone` or `region`.

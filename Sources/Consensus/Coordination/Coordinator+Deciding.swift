@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Commands
 internal import Raft
 internal import Replication
 

@@ -1,6 +1,5 @@
 public import Commands
 public import RESP
-internal import Raft
 internal import Replication
 
 /// Consecutive commands of one connection that run as one cross-group transaction. Each has its keys in one group.

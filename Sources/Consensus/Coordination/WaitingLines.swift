@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Commands
-internal import Raft
 
 /// The clients that wait in blocking commands for keys of several groups. They hold no locks.
 ///

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Raft
 
 /// Reads the batches of segment files through one reused buffer.
 struct SegmentScan: ~Copyable {

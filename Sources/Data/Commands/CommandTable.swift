@@ -1,6 +1,5 @@
 internal import Bytes
 public import RESP
-internal import Store
 
 /// All commands, and the lookup of a request's command.
 ///

@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Commands
 public import RDB
-internal import Replication
 public import Store
 
 /// Turns the snapshots of a backup into one RDB file, as `SnapshotContents` reads them: `skein export`.

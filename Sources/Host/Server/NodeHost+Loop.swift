@@ -1,7 +1,5 @@
-internal import Bytes
 internal import CScripting
 internal import DataFiles
-internal import Engine
 internal import UV
 
 /// Which thread runs the loop.

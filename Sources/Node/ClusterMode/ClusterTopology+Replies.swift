@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 public import NodeCore
 internal import PeerProtocol
 public import Peers

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Cluster
 public import NodeCore
 public import PeerProtocol

@@ -9,7 +9,6 @@ internal import PubSub
 public import RESP
 internal import Raft
 public import Sessions
-internal import Settings
 
 /// Dispatches commands about the connection, the node or all groups to the part that owns them. They are rare, so their
 /// requests are copied, and they may access the whole engine.

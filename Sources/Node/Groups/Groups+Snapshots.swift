@@ -1,17 +1,11 @@
-internal import Bytes
 internal import Cluster
-internal import Commands
 public import NodeCore
 internal import NodeWAL
-internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
-internal import Settings
 public import Snapshot
 internal import Snapshotting
-internal import Store
-internal import WAL
 
 extension Groups {
     /// Handles the result of one of the outbox's snapshot commands.

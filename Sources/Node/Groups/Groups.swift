@@ -8,7 +8,6 @@ public import Peers
 internal import RESP
 public import Raft
 public import Replication
-internal import Settings
 public import Snapshot
 public import Snapshotting
 internal import Store

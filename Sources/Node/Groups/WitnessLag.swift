@@ -1,4 +1,3 @@
-internal import Bytes
 public import NodeCore
 internal import NodeWAL
 public import Raft

@@ -4,7 +4,6 @@ internal import NodeCore
 internal import Peers
 internal import Raft
 internal import Replication
-internal import Settings
 
 /// A group that this node leads although one of its voters is in a better `leader-region`.
 struct LeaderReturn {

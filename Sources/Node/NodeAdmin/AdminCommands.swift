@@ -1,17 +1,11 @@
 internal import Bytes
-internal import Cluster
-internal import CommandTasks
 public import Commands
 internal import Directives
 @_spi(Admin) public import Engine
 internal import Groups
-internal import Membership
 public import NodeCore
-internal import PubSub
 public import RESP
-internal import Raft
 public import Sessions
-internal import Settings
 internal import Snapshotting
 
 /// The commands that report on a node, configure it, or change its cluster. They are rare, so this target is compiled without

@@ -1,5 +1,4 @@
 internal import Access
-internal import Bytes
 internal import Cluster
 internal import Commands
 internal import Directives

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Commands
 public import RESP
 
 /// The arguments of a command about the connection or the node. They are copied, because these

@@ -4,7 +4,6 @@ internal import Coordination
 internal import NodeCore
 internal import PeerProtocol
 internal import RESP
-internal import Raft
 internal import Replication
 internal import Routing
 

@@ -7,7 +7,6 @@ internal import PubSub
 public import Raft
 public import Replication
 public import Routing
-internal import Settings
 
 /// Replies to the commands of this node's clients, from its own replicas, from peers and from the coordinator.
 extension Clients {

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 public import NodeCore
 public import NodeWAL
 public import Peers

@@ -1,8 +1,6 @@
 internal import Bytes
-internal import Cluster
 public import NodeCore
 public import Raft
-internal import Slots
 
 /// New groups that have no durable snapshot on this node yet.
 public struct UnsavedGroups {

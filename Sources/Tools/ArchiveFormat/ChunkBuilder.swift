@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 public import Raft
 internal import Replication
 internal import Snapshot

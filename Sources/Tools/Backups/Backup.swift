@@ -1,8 +1,6 @@
 public import ArgumentParser
 internal import DataFiles
 import JSONCoding
-import Recovery
-import Server
 public import ToolSupport
 
 /// `skein backup DIR`, `skein backup verify DIR`

@@ -1,6 +1,5 @@
 import Administration
 import Glibc
-import Server
 internal import ToolSupport
 
 /// Copies the snapshots of a running cluster, group by group, from one node at a time.

@@ -3,7 +3,6 @@ public import DataFiles
 internal import Raft
 internal import Recovery
 internal import Snapshot
-internal import Tiering
 
 /// Creates the data directory of a new cluster's first node from a backup: for `skein restore`.
 ///

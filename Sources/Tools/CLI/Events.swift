@@ -2,8 +2,6 @@ import Administration
 import ArgumentParser
 internal import DataFiles
 import Glibc
-import JSONCoding
-import Server
 internal import ToolSupport
 
 /// `skein events`

@@ -1,7 +1,6 @@
 import ArgumentParser
 internal import Backups
 import JSONCoding
-import Server
 internal import ToolSupport
 
 /// `skein recover DIR`, `skein recover DIR... --into NEW` and `skein recover DIR --skip-command GROUP:INDEX:N`

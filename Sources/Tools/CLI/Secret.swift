@@ -2,7 +2,6 @@ import ArgumentParser
 internal import DataFiles
 import Glibc
 import JSONCoding
-import Server
 internal import ToolSupport
 
 /// `skein secret`

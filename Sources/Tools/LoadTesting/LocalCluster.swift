@@ -1,7 +1,6 @@
 internal import DataFiles
 import Glibc
 import ObjectStorage
-import Server
 internal import ToolSupport
 
 /// Three nodes in a temporary directory, for `skein verify --local`. They end with this process, however that ends.

@@ -2,7 +2,6 @@ import Administration
 import Bytes
 import JSONCoding
 internal import ToolSupport
-import Verification
 
 /// Causes the faults of `skein verify`, one at a time. It undoes each before it returns, except a transfer of leadership,
 /// which the cluster's own balancing corrects.

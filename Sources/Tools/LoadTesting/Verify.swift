@@ -1,10 +1,8 @@
-import Administration
 public import ArgumentParser
 import Bytes
 import Glibc
 import Synchronization
 internal import ToolSupport
-import Verification
 
 /// `skein verify`
 public struct Verify: ParsableCommand {

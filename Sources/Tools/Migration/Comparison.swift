@@ -1,10 +1,6 @@
-import Administration
-import Bytes
-import Commands
 import Glibc
 internal import RDB
 import RESP
-internal import Search
 internal import ToolSupport
 
 /// Compares the keys of a live source with those of the cluster.

@@ -1,13 +1,11 @@
 public import ArgumentParser
 internal import Backups
-import Commands
 internal import DataFiles
 import Glibc
 import JSONCoding
 internal import RDB
 import Recovery
 internal import Search
-import Server
 internal import Store
 internal import ToolSupport
 

@@ -1,8 +1,6 @@
 public import Administration
-import Cluster
 import Glibc
 public import RESP
-internal import Search
 internal import Slots
 public import ToolSupport
 

@@ -1,4 +1,3 @@
-import Cluster
 import Commands
 import RESP
 public import Replay

@@ -1,9 +1,6 @@
-import Administration
-import Commands
 import Glibc
 internal import RDB
 import RESP
-internal import Search
 internal import ToolSupport
 
 /// `skein import redis://HOST`: loads the sources' RDB files, applies their streams, and cuts over.

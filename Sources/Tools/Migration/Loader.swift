@@ -1,11 +1,6 @@
-import Administration
-import Bytes
-import Commands
 import Glibc
 public import RDB
 import RESP
-internal import Search
-import Store
 internal import ToolSupport
 
 /// Writes the keys of RDB files to the cluster, with commands that may be repeated after a failure.

@@ -1,5 +1,3 @@
-import Administration
-import Bytes
 import Glibc
 internal import ToolSupport
 import UV

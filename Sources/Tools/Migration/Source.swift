@@ -1,6 +1,4 @@
 import Administration
-import Bytes
-import Cluster
 import RESP
 internal import Slots
 internal import ToolSupport

@@ -3,7 +3,6 @@ import Commands
 import Glibc
 internal import RDB
 import RESP
-internal import Search
 internal import ToolSupport
 
 /// A key of a database.

@@ -1,5 +1,3 @@
-import Bytes
-import Commands
 internal import RDB
 internal import ToolSupport
 

@@ -1,5 +1,4 @@
 public import ArchiveFormat
-internal import Raft
 internal import Replication
 internal import Snapshot
 

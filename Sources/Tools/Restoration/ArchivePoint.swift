@@ -5,11 +5,9 @@ import Bytes
 internal import DataFiles
 import Dispatch
 import Glibc
-import Raft
 import Recovery
 import Replay
 import Replication
-import Server
 import Snapshot
 import Tiering
 internal import ToolSupport

@@ -7,7 +7,6 @@ internal import Migration
 internal import RDB
 import Replay
 import Replication
-import Search
 import Store
 internal import ToolSupport
 

@@ -1,9 +1,6 @@
-import Cluster
-import Commands
 internal import Migration
 internal import RDB
 import RESP
-internal import Search
 internal import Slots
 internal import ToolSupport
 

@@ -5,7 +5,6 @@ internal import Backups
 internal import DataFiles
 import JSONCoding
 import Recovery
-import Server
 internal import ToolSupport
 
 /// `skein restore DIR --config FILE`, `skein restore --archive URL --at TIME ...`

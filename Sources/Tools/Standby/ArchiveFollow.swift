@@ -4,7 +4,6 @@ internal import DataFiles
 import Glibc
 internal import Migration
 import ObjectStorage
-import Server
 internal import ToolSupport
 
 /// `skein archive follow`

@@ -1,7 +1,6 @@
 import Archiver
 internal import DataFiles
 import Glibc
-import Server
 internal import ToolSupport
 
 /// Notices that the primary no longer writes to a standby's archive.

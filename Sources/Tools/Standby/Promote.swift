@@ -6,7 +6,6 @@ import JSONCoding
 internal import Migration
 import NodeCore
 import RESP
-import Server
 internal import ToolSupport
 
 /// `skein promote`

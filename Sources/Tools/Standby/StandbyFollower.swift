@@ -14,7 +14,6 @@ import Archiver
 import Glibc
 internal import Migration
 import NodeCore
-import RESP
 internal import ToolSupport
 
 /// Keeps a standby up to date with an archive, and promotes it on request.

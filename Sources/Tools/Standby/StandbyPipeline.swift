@@ -1,6 +1,4 @@
 import Bytes
-import Cluster
-import Commands
 internal import Migration
 internal import RDB
 import RESP

@@ -2,7 +2,6 @@ import Administration
 import Bytes
 import Glibc
 internal import Migration
-import RESP
 import Tenants
 internal import ToolSupport
 

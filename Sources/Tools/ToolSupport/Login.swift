@@ -3,7 +3,6 @@ public import ArgumentParser
 public import DataFiles
 import Glibc
 import NodeCore
-import Server
 import UV
 
 /// How to log in to nodes. Options come first, then the URL, then the environment.

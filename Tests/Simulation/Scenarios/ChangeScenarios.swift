@@ -1,5 +1,4 @@
 internal import Bytes
-internal import RESP
 
 @testable import Simulator
 

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import NodeCore
 internal import RESP
 internal import Settings
 

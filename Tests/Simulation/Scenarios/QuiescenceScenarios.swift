@@ -1,5 +1,4 @@
 internal import Bytes
-internal import PeerProtocol
 
 @testable import Simulator
 

@@ -3,7 +3,6 @@ internal import Cluster
 internal import NodeCore
 internal import PeerProtocol
 internal import RESP
-internal import Settings
 
 @testable import Simulator
 

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 internal import RESP
 internal import Raft
 internal import Slots

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import DequeModule
-internal import NodeCore
 internal import RESP
 
 @testable import Simulator

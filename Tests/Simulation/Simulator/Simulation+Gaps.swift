@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// Set when a machine lost power in a relaxed `appendfsync` mode: the node's log may lack entries
 /// that the node has acknowledged.
 struct LogGap {

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Engine
 internal import NodeCore
 
 /// The timing of a process's log thread: writes, syncs, the background sync of `everysec`, and

@@ -1,6 +1,5 @@
 internal import Commands
 internal import RESP
-internal import Raft
 internal import Replication
 
 // Commands that take elements from one of several keys, or move them. They look first, and then write. The same command

@@ -3,7 +3,6 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 internal import RESP
-internal import Raft
 internal import Replication
 internal import Scripting
 internal import Slots

@@ -1,6 +1,5 @@
 internal import Cluster
 internal import Commands
-internal import RESP
 internal import Raft
 internal import Replication
 

@@ -3,7 +3,6 @@ internal import Cluster
 internal import Commands
 internal import Raft
 internal import Replication
-internal import Store
 
 /// Turns commands into commands that each concern one group.
 ///

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Raft
 internal import Replication
 
 // A script or a MULTI whose calls depend on earlier replies would need a round through the log for each of them. Instead:

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Commands
-internal import Raft
 internal import Replication
 
 // Jobs that only read take no locks and write no log entry (optimistic concurrency control; Kung and Robinson, 1981).

@@ -1,5 +1,4 @@
 public import Bytes
-internal import Cluster
 public import Slots
 public import Store
 

@@ -3,7 +3,6 @@ internal import Commands
 internal import RESP
 internal import Raft
 internal import Store
-internal import Tiering
 
 /// Feeds committed entries to the state, from the log in memory or read back from disk.
 public struct Applier: ~Copyable {

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Store
 
 /// Which keys a leader may evict, and which first: `maxmemory-policy` and its related directives.

@@ -1,5 +1,4 @@
 public import Bytes
-internal import Cluster
 internal import DequeModule
 internal import Slots
 public import Store

@@ -1,4 +1,3 @@
-internal import Cluster
 internal import DequeModule
 public import Slots
 public import Store

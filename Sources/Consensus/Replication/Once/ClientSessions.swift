@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 internal import DequeModule
 internal import Slots
 internal import Store

@@ -1,4 +1,3 @@
-internal import Bytes
 public import Raft
 
 /// A replica's part in a consistent cut (`Cut`).

@@ -1,7 +1,6 @@
 public import Bytes
 internal import Commands
 public import Raft
-internal import Store
 
 /// What a leader accepts, and the order in which its roles contribute to the log.
 extension Replica {

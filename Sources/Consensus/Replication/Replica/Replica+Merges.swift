@@ -1,5 +1,3 @@
-internal import Bytes
-internal import Cluster
 internal import Commands
 public import Raft
 internal import Slots

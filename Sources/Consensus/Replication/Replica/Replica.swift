@@ -1,12 +1,9 @@
 internal import Bytes
-internal import Cluster
 public import Commands
-internal import PeerProtocol
 internal import RESP
 public import Raft
 public import Scripting
 public import Store
-internal import Tiering
 
 /// This node's replica of one Raft group: the log, the state, and the roles that work on them.
 ///

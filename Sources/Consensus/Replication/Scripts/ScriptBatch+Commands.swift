@@ -1,8 +1,6 @@
 internal import Bytes
 internal import Commands
-internal import PeerProtocol
 internal import RESP
-internal import Raft
 internal import Scripting
 internal import Store
 

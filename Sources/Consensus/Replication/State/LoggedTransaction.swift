@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 public import Commands
 internal import PeerProtocol
 public import RESP

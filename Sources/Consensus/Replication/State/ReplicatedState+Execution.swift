@@ -1,11 +1,8 @@
 internal import Bytes
-internal import Cluster
 internal import Commands
 internal import PeerProtocol
 public import RESP
-internal import Raft
 internal import Slots
-internal import Store
 
 extension CommandContext {
     /// Sets what a command brings along from its client.

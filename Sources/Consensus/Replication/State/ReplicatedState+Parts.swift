@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 internal import Commands
 internal import Slots
 internal import Store

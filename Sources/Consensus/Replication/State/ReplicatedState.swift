@@ -1,5 +1,4 @@
 public import Bytes
-internal import Cluster
 public import Commands
 public import PeerProtocol
 public import RDB

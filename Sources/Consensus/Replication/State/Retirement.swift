@@ -1,5 +1,4 @@
 public import Bytes
-internal import Cluster
 internal import Commands
 public import Raft
 internal import Slots

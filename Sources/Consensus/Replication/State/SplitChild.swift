@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 internal import Commands
 public import Raft
 internal import Slots

@@ -1,8 +1,6 @@
 internal import Bytes
-internal import Cluster
 internal import Commands
 internal import RESP
-internal import Raft
 
 // What locks mean for other commands.
 extension ReplicatedState {

@@ -1,6 +1,5 @@
 internal import Bytes
 public import RESP
-internal import Store
 
 /// The arguments of `SKEIN.RANGE start end [LIMIT count] [REV]`: the names from `start` on and before
 /// `end`. An empty `end` is the end of all names, and an empty `start` the beginning, because the

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import RESP
 public import Store
 
 /// A stream's id as Redis writes it: `milliseconds-sequence`.

@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Commands
 internal import RESP
-internal import Store
 
 // The commands that describe a filter, and that copy it in chunks.
 extension BloomFilters {

@@ -9,7 +9,6 @@
 
 internal import Bytes
 internal import Slots
-internal import Store
 
 /// An independent etcd keyspace. Copying it is O(1).
 public struct Tenant {

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Store
 
 /// etcd's transaction: if all comparisons hold, the first list of operations runs, and otherwise the second.

@@ -1,8 +1,6 @@
-internal import Bytes
 internal import Commands
 internal import JSONStore
 internal import RESP
-internal import Store
 
 // The commands that describe values. They differ, as in Redis, in what they reply for a missing key or legacy path.
 extension JSONCommands {

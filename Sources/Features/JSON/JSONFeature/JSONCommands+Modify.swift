@@ -1,8 +1,6 @@
-internal import Bytes
 internal import Commands
 internal import JSONStore
 internal import RESP
-internal import Store
 
 // The commands that change values of one type.
 extension JSONCommands {

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Commands
 internal import JSONStore
 internal import RESP

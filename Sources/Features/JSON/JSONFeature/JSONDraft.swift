@@ -2,7 +2,6 @@ internal import Bytes
 internal import Commands
 internal import JSONStore
 internal import RESP
-internal import Store
 
 extension JSONCommands {
     /// `JSON.MSET key path value [key path value ...]`. The assignments take effect in order, all or none.

@@ -1,8 +1,6 @@
 internal import Bytes
 internal import Commands
 internal import JSONStore
-internal import RESP
-internal import Store
 
 /// The edits that a command makes to one document.
 ///

@@ -2,7 +2,6 @@ internal import Bytes
 internal import Commands
 internal import JSONStore
 internal import RESP
-internal import Store
 
 /// The budget of the running JSON command, and the buffers that a replica's JSON commands reuse.
 ///

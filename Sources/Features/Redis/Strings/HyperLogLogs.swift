@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Commands
 internal import RDB
 internal import RESP

@@ -1,7 +1,6 @@
 internal import Aggregation
 internal import Bytes
 internal import CommandTasks
-internal import Commands
 internal import NodeCore
 internal import RESP
 internal import Search

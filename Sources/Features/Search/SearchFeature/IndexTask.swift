@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Cluster
 internal import CommandTasks
-internal import Commands
 internal import NodeCore
 internal import RESP
 internal import Raft

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 internal import NodeCore
 internal import RESP
 internal import Search

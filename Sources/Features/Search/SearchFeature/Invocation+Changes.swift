@@ -1,5 +1,4 @@
 internal import CommandTasks
-internal import Commands
 internal import NodeCore
 internal import Search
 

@@ -1,8 +1,6 @@
 internal import Bytes
 internal import Cluster
 internal import CommandTasks
-internal import Commands
-internal import NodeCore
 internal import Raft
 internal import Search
 internal import Slots

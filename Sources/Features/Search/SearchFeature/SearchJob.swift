@@ -2,7 +2,6 @@ internal import Cluster
 internal import NodeCore
 internal import RESP
 internal import Search
-internal import Tiering
 
 /// `FT.SEARCH`
 final class SearchJob: Job {

@@ -1,5 +1,4 @@
 internal import Access
-internal import Aggregation
 internal import Bytes
 internal import CommandTasks
 internal import Commands

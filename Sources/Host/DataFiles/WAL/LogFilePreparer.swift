@@ -1,4 +1,3 @@
-internal import Bytes
 public import UV
 internal import WAL
 

@@ -1,7 +1,6 @@
 internal import CSkein
 internal import Directives
 internal import Glibc
-internal import Settings
 
 /// The process's command line arguments, without the program name.
 public func processArguments() -> [String] {

@@ -2,11 +2,9 @@ public import Bytes
 public import CommandTasks
 internal import Commands
 public import NodeCore
-internal import RESP
 public import Raft
 internal import Replication
 public import Routing
-internal import Store
 
 /// A client whose read waits for a `ReadCondition`.
 public final class DeferredRead {

@@ -1,12 +1,9 @@
 internal import Access
 internal import Bytes
 internal import Cluster
-internal import Commands
 internal import Membership
 public import NodeCore
-internal import RESP
 internal import Raft
-internal import Sessions
 internal import Settings
 
 extension Engine {

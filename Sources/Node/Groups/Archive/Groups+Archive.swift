@@ -1,7 +1,6 @@
 public import Bytes
 internal import NodeCore
 internal import NodeWAL
-internal import PeerProtocol
 public import Raft
 internal import Replication
 public import Snapshot

@@ -1,10 +1,8 @@
 public import Bytes
-internal import Cluster
 internal import Commands
 public import NodeCore
 internal import PeerProtocol
 public import Peers
-internal import RESP
 public import Raft
 internal import Replication
 internal import Slots

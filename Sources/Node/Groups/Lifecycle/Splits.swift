@@ -1,6 +1,4 @@
 internal import Bytes
-internal import Cluster
-internal import NodeCore
 internal import Raft
 internal import Slots
 

@@ -5,7 +5,6 @@ internal import PeerProtocol
 internal import Peers
 internal import Raft
 internal import Replication
-internal import Settings
 internal import Snapshotting
 
 /// The leaders' steps of a merge: see `Merging.swift` in `Cluster`.

@@ -9,7 +9,6 @@ internal import NodeCore
 internal import RESP
 internal import Raft
 internal import Sessions
-internal import Settings
 
 /// SKEIN.ASK: a command about a node, executed on other nodes.
 extension Engine {

@@ -3,7 +3,6 @@ internal import Bytes
 internal import Commands
 internal import Directives
 public import RESP
-internal import Settings
 
 /// Finds the arguments that MONITOR, the slow log and the audit log must not show.
 ///

@@ -1,7 +1,6 @@
 internal import Access
 internal import AccessControl
 internal import Bytes
-internal import CommandTasks
 internal import NodeCore
 internal import Store
 

@@ -1,4 +1,3 @@
-internal import Access
 internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers

@@ -4,7 +4,6 @@ internal import Bytes
 internal import ChangeConsumers
 public import ClusterMode
 public import CommandTasks
-internal import Commands
 public import NodeCore
 public import Routing
 

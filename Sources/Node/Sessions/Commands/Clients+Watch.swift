@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 internal import ClusterMode
 internal import Commands
 public import NodeCore

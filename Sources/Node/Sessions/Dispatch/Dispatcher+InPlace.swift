@@ -3,7 +3,6 @@ internal import Commands
 internal import NodeCore
 internal import PubSub
 internal import RESP
-internal import Raft
 internal import Routing
 
 /// PING, PUBLISH, SKEIN.TAG and SKEIN.READY: the node commands that are too frequent to be copied for the engine.

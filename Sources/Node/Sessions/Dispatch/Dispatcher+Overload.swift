@@ -4,7 +4,6 @@ internal import NodeCore
 internal import Raft
 internal import Replication
 internal import Routing
-internal import Settings
 
 /// Load shedding, which is off by default: a command that cannot be served in time is refused on arrival, before it is queued, so it is
 /// certainly not executed. Serving it late would delay commands that can still be served in time, until none can.

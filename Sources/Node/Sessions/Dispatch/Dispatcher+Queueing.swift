@@ -2,7 +2,6 @@ internal import AccessControl
 internal import Bytes
 internal import Commands
 internal import NodeCore
-internal import PeerProtocol
 internal import RESP
 internal import Raft
 internal import Replication

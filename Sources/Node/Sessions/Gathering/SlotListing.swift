@@ -1,6 +1,5 @@
 internal import Access
 internal import Bytes
-internal import Cluster
 internal import RESP
 internal import Slots
 internal import Store

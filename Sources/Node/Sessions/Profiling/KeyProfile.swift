@@ -1,6 +1,5 @@
 internal import Access
 internal import Bytes
-internal import Cluster
 internal import Commands
 internal import NodeCore
 internal import RESP

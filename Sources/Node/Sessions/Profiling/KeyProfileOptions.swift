@@ -1,4 +1,3 @@
-internal import Cluster
 internal import NodeCore
 internal import Slots
 

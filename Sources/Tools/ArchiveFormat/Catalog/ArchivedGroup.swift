@@ -1,4 +1,3 @@
-internal import Cluster
 public import Raft
 public import Slots
 public import Snapshot

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Raft
 
 extension Chunk {
     /// The contents of its object.

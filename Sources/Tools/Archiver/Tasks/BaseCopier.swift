@@ -1,7 +1,6 @@
 internal import ArchiveFormat
 internal import Bytes
 internal import Cluster
-internal import Raft
 internal import Snapshot
 
 /// Takes the rounds of bases, one group at a time. Their state is in the catalog, so the next archiver continues a round.

@@ -1,6 +1,5 @@
 public import ArchiveFormat
 internal import Glibc
-internal import Raft
 internal import Snapshot
 
 /// Confirms once a minute that the latest cut still has all writes, which tells an idle cluster from an abandoned archive.

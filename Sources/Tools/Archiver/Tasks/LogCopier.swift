@@ -1,6 +1,4 @@
 internal import ArchiveFormat
-internal import Bytes
-internal import PeerProtocol
 internal import Raft
 
 /// Copies the cluster's logs into the archive's last timeline, and begins a new one when that is impossible.

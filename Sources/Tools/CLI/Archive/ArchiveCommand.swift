@@ -1,9 +1,7 @@
 import Administration
-import ArchiveFormat
 import Archiver
 import ArgumentParser
 internal import DataFiles
-import Server
 internal import Standby
 internal import ToolSupport
 

@@ -3,7 +3,6 @@ import Archiver
 import ArgumentParser
 internal import DataFiles
 import JSONCoding
-import Server
 internal import ToolSupport
 
 /// `skein archive list`

@@ -3,13 +3,8 @@ internal import Archiver
 import ArgumentParser
 internal import DataFiles
 import Glibc
-import NodeCore
-internal import Raft
 import Replay
-import Server
-import Snapshot
 internal import ToolSupport
-import UV
 
 /// `skein archive run`
 struct ArchiveRun: ParsableCommand {

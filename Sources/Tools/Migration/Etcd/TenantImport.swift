@@ -1,7 +1,6 @@
 public import Administration
 import Glibc
 import RESP
-internal import Search
 internal import ToolSupport
 
 /// One version of an etcd key.

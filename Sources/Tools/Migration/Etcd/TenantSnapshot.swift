@@ -1,6 +1,5 @@
 import Cryptography
 import RESP
-internal import Search
 internal import ToolSupport
 
 /// A verified file of `etcdctl snapshot save`. Its records are RESP arrays of bulk strings:

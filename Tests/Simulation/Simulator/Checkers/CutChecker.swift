@@ -1,4 +1,3 @@
-internal import Cluster
 internal import Raft
 internal import Slots
 

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import WAL
 
 /// What a process is doing when it is killed or its machine loses power.
 public enum CrashMoment: String, CaseIterable, Sendable {

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import RESP
 
 /// What the replies prove about a tenant's leases, and so when each may have ended.
 struct EtcdLeases {

@@ -1,7 +1,5 @@
 internal import Bytes
-internal import Cluster
 internal import NodeCore
-internal import Settings
 internal import Slots
 
 /// Short runs of `EtcdWorkload`, each with crashes, partitions, splits, merges, moves, snapshots and tiering.

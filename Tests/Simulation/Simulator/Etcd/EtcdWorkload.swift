@@ -1,5 +1,4 @@
 internal import Bytes
-internal import RESP
 
 /// SKEIN.ETCD on several tenants: `EtcdClients` draws the requests, and `EtcdChecker` judges them.
 final class EtcdWorkload: Workload {

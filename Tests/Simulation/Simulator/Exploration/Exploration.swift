@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Raft
 
 /// Explores every sequence of events in a small group up to a given depth: a few Raft cores with
 /// their liveness and disks, messages in any order, every possible action in every state. It

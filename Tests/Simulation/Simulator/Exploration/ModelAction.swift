@@ -1,5 +1,3 @@
-internal import Raft
-
 /// An action that can happen next in a small model.
 enum ModelAction: Hashable {
     /// Time advances by one step of the situation.

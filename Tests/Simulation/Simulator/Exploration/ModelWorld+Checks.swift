@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Raft
 
 /// What must hold in every state of a small model:

@@ -1,5 +1,4 @@
 public import Bytes
-internal import Engine
 internal import NodeCore
 internal import Settings
 

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import HeapModule
 
 /// Future events, ordered by time and, at equal times, by when they were scheduled.

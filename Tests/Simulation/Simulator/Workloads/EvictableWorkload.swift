@@ -1,5 +1,4 @@
 public import Bytes
-internal import RESP
 
 /// Fills the memory with keys that may be evicted. The other workloads notice if one of theirs is evicted instead, and
 /// `ReplicaChecker` notices if replicas evict different keys.

@@ -1,4 +1,3 @@
-internal import Bytes
 public import Store
 
 extension Indexer {

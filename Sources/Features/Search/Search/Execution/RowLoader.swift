@@ -1,6 +1,5 @@
 internal import Bytes
 internal import JSONStore
-internal import RESP
 internal import Store
 
 /// Reads the values of rows from the keyspace.

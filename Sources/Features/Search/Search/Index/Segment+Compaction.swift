@@ -1,5 +1,3 @@
-internal import Bytes
-
 extension Segment {
     /// A segment with those current documents of `sources` that are in `range`. O(their bytes).
     init(range: Range<UInt64>, copying sources: ArraySlice<Segment>, _ definition: IndexDefinition)
