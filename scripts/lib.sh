@@ -87,15 +87,20 @@ need_pypi() {
     place=$root/.build/$1 python=$root/.build/$1/bin/python
     shift
     wanted=$(for word in "$@"; do if [ -f "$word" ]; then cat "$word"; else say "$word"; fi; done)
-    [ "$wanted" != "$(cat "$place/installed.txt" 2>/dev/null)" ] || return 0
+    [ "$wanted" != "$(cat "$place/requirements.txt" 2>/dev/null)" ] || return 0
     need_python
     need "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')/ensurepip" python3-venv
-    python3 -m venv --clear "$place" && pip_install "$@" && say "$wanted" >"$place/installed.txt"
+    python3 -m venv --clear "$place" && pip_install "$@" || fail "could not install $*"
+    # The suites need conflicting versions of some packages, but all use the same pytest.
+    packages=$(cd "$place" && say lib/*/site-packages)
+    say "$root/.build/pytest/$packages" >"$place/$packages/pytest.pth"
+    say "$wanted" >"$place/requirements.txt"
 }
 # Python compiles the modules that are imported, which are few.
 pip_install() { "$place/bin/pip" install --no-compile --quiet --disable-pip-version-check "$@"; }
 # The version that docs/clients.md names.
 need_redis_py() { need_pypi clients "redis==$(sed -n 's/^Tested with redis-py \([0-9.]*[0-9]\).*/\1/p' "$root/docs/clients.md")"; }
+need_pytest() { need_pypi pytest pytest==9.2.0 pytest-xdist==3.9.0 ruff==0.17.8; }
 need_schemathesis() { need_pypi schemathesis schemathesis==4.32.5; }
 
 # tell_commit: writes the checked-out commit, with -dirty if files differ, to where the build finds it.
@@ -139,14 +144,27 @@ need_programs() {
     done
 }
 
-# prepare TOOL [OPTION...]: installs and builds what a test tool needs. Tests/Tools/TOOL.sh declares that.
+# need_tests store|nio: brings the Swift tests of that build up to date.
+need_tests() { need_to_build && tell_commit && "build_$1" --build-tests >&2; }
+
+# prepare NAME [OPTION...]: installs and builds what a suite or a tool needs.
 prepare() {
-    tool_requirements=$root/Tests/Tools/$1.sh
-    shift
-    need_python
-    . "$tool_requirements"
+    need_pytest
+    . "$root/Tests/System/requirements.sh"
 }
 
-# exec_tool SUBCOMMAND...: replaces this shell with a subcommand of the Python package Tests/Tools, run by $python.
+# exec_python MODULE ARGUMENT...: replaces this shell with a Python module of Tests, run by $python.
 python=python3
-exec_tool() { exec env PYTHONPATH="$root" PYTHONSAFEPATH=1 "$python" -m Tests.Tools "$@"; }
+exec_python() { exec env PYTHONPATH="$root" PYTHONSAFEPATH=1 "$python" -m "$@"; }
+
+# exec_suite NAME [OPTION...]: replaces this shell with pytest, on one folder or file of Tests/System.
+exec_suite() {
+    workers=0 launcher=exec path=Tests/System/$1
+    prepare "$@"
+    cd "$root"
+    [ -d "$path" ] || path=Tests/System/test_$1.py
+    shift
+    [ "${SKEIN_SHORT:-}" != 1 ] || set -- -m "not long and not slow" "$@"
+    export PYTHONPATH="$root" PYTHONSAFEPATH=1 SKEIN_REQUIRE_ALL=1 SKEIN_SERVER="$server" SKEIN_SIM="$simulator" SKEIN_GATEWAY="$gateway"
+    $launcher "$python" -m pytest "$path" -n "$workers" "$@"
+}

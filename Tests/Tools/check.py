@@ -1,14 +1,14 @@
 """The part of scripts/check that reads source files: imports, words and file locations. Package.swift
 says what each target may import. Targets with strict memory safety are pure: they must be deterministic."""
 
-import ast
 import os
 import re
 import subprocess
 import sys
 
-from . import ROOT, docstrings, package
-from .bench.report import pages
+from Tests.Benchmarks.report import pages
+from Tests.System.harness import ROOT
+from . import docstrings, package
 from .docstrings import COMMENT_OR_STRING
 
 IMPORT = re.compile(r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:public|package|internal|fileprivate|private)\s+)?import\s+"
@@ -33,8 +33,6 @@ RETIRED = re.compile(r"\b(%s)s?\b" % "|".join(RETIRED_WORDS))
 # The same for comments in Sources, and for documents. Code and quotations are exempt.
 RETIRED_PHRASES = RETIRED_WORDS | {"answering": "replying", "moved together": "defragmented", "over several groups": "cross-group"}
 RETIRED_IN_PROSE = re.compile(r"```.*?```|`[^`\n]*`|\"[^\"\n]*\"|\b(%s)s?\b(?! \d)" % "|".join(RETIRED_PHRASES), re.I | re.S)
-# Here a trial is a test, not a speculative execution.
-PROSE_EXCEPTIONS = {("docs/testing.md", "trial")}
 
 CODE_DOCUMENTS = ["docs/architecture.md", "docs/consistency.md", "docs/decisions.md", "docs/CONTRIBUTING.md"]
 # Names from other projects that comments mention.
@@ -139,7 +137,7 @@ def check_prose(path, text):
         passages = [(0, text)] if path.endswith((".md", ".conf")) else []
     for offset, passage in passages:
         for found in RETIRED_IN_PROSE.finditer(passage):
-            if found[1] and (path, word := found[1].lower()) not in PROSE_EXCEPTIONS:
+            if found[1] and (word := found[1].lower()):
                 line = line_at(text, offset + found.start())
                 problem("%s:%d: instead of '%s' say: %s" % (path, line, word, RETIRED_PHRASES[word]))
 
@@ -219,11 +217,6 @@ def main():
         for target in checked:
             if path.startswith(target.folder + "/") and path.endswith(".swift"):
                 check_source(path, text, target)
-        if path.endswith(".py"):
-            try:
-                ast.parse(text)
-            except SyntaxError as error:
-                problem("%s: %s" % (path, error))
     check_docstrings(listing.stdout.splitlines())
     check_version()
     for path in pages.outdated():

@@ -10,7 +10,8 @@ import shutil
 import subprocess
 import sys
 
-from . import ROOT, package
+from Tests.System.harness import ROOT
+from . import package
 
 PLACE = os.path.join(ROOT, ".build", "coverage")
 PROGRAMS = os.path.join(PLACE, "release")

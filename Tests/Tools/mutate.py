@@ -21,7 +21,8 @@ import subprocess
 import sys
 import tempfile
 
-from . import ROOT, package, schemata
+from Tests.System.harness import ROOT
+from . import package, schemata
 
 PATCHES = os.path.join(ROOT, "Tests", "Simulation", "Mutations")
 COPY = os.path.join(ROOT, ".build", "mutations")
@@ -30,7 +31,7 @@ CONTROL = "none"
 
 # Without optimisation across modules a module's interface says nothing about its bodies: what imports a
 # mutated module need not be built again.
-BUILD = ["env", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim",
+BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim",
          "-debug-info-format", "none", "-Xswiftc", "-disable-cmo"]
 
 # What is played, in turn, with the share of the time that it may take at most. Cheap ones first: a short

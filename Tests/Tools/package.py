@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 
-from . import ROOT
+from Tests.System.harness import ROOT
 
 # `folder` is relative to the repository. `dependencies` include the indirect ones. `settings` is the JSON text of the build settings.
 Target = collections.namedtuple("Target", "name type folder dependencies settings")

@@ -12,7 +12,7 @@ import shutil
 import subprocess
 import sys
 
-from . import ROOT, SERVER, execute
+from Tests.System.harness import ROOT, SERVER, execute
 
 # Runs inside the namespaces. A frozen file system would block whatever comes after it, so it is always thawed at the end.
 INSIDE = """

@@ -11,16 +11,16 @@ import sys
 import threading
 import time
 
-from . import SERVER
-from .nodes import Skein
-from .resp import Connection, ConnectionLost, info, is_error
+from Tests.System.harness import SERVER, ConnectionLost
+from Tests.System.harness.nodes import Skein
+from Tests.System.harness.resp import Connection, info, is_error
 
 NODES = 3
 # Nodes hear of the new version one after the other.
 SPREAD = 1.0
 
 
-class Client(threading.Thread):
+class Workload(threading.Thread):
     """Sends commands through one node, and through the next one when that goes away. A write whose connection is lost
     may have happened."""
 
@@ -59,7 +59,7 @@ class Client(threading.Thread):
             self.run_.fail("client %d: %r" % (self.number, error))
 
 
-class Counter(Client):
+class Counter(Workload):
     """INCR and GET: no acknowledged step is lost or made twice."""
 
     low = high = 0
@@ -78,7 +78,7 @@ class Counter(Client):
             self.run_.fail("%s reads %r, not in %d...%d" % (key, reply, self.low, self.high))
 
 
-class Collections(Client):
+class Collections(Workload):
     """Old commands of every type."""
 
     turn = 0
@@ -98,7 +98,7 @@ class Collections(Client):
 NEW = ("EVAL", "BLPOP", "PUBLISH", "SETBIT", "PFADD", "GEOADD", "ZUNIONSTORE", "COPY", "WATCH", "UNWATCH", "SORT", "LMPOP")
 
 
-class Modern(Client):
+class Modern(Workload):
     """Commands that the older program may not know."""
 
     turn = 0

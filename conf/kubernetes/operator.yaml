@@ -1,4 +1,4 @@
-# Rendered from the Helm chart in conf/helm/skein-operator: scripts/test deployment render
+# Rendered from the Helm chart in conf/helm/skein-operator: scripts/test render
 # Deleting the CustomResourceDefinition deletes every SkeinCluster. To remove only the operator:
 #   kubectl delete -f operator.yaml -l app.kubernetes.io/name=skein-operator
 apiVersion: v1

@@ -1,4 +1,4 @@
-# Rendered from the Helm chart in conf/helm/skein: scripts/test deployment render
+# Rendered from the Helm chart in conf/helm/skein: scripts/test render
 # Make the nodes' secret first:
 #   kubectl create secret generic skein --from-literal=cluster.secret="$(openssl rand -hex 32)"
 # Once all nodes are ready, change the container's args to [--join, "yes"] and apply this again. Otherwise, if the nodes

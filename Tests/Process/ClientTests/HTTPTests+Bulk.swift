@@ -61,7 +61,8 @@ extension HTTPTests {
     }
 
     /// The pairs are larger than the memory that the gateway may use.
-    @Test func `a large upload comes back by a download, and neither needs much memory`() throws {
+    @Test(.enabled(if: runsSlowTests, "slow"))
+    func `a large upload comes back by a download, and neither needs much memory`() throws {
         let cluster = try ExampleCluster()
         let http = try GatewayProcess(cluster.nodes[0])
         let folder = FileManager.default.temporaryDirectory.appending(

@@ -6,6 +6,7 @@ private let schemathesis = GatewayProcess.root + "/.build/schemathesis/bin/schem
 
 extension HTTPTests {
     @Test(
+        .enabled(if: runsSlowTests, "slow"),
         .enabled(
             if: FileManager.default.isExecutableFile(atPath: schemathesis),
             "no schemathesis: run scripts/test http"))
@@ -16,7 +17,7 @@ extension HTTPTests {
             path: "skein-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
-        let tests = GatewayProcess.root + "/Tests/Tools/openapi"
+        let tests = GatewayProcess.root + "/Tests/System/http"
         let run = try shell(
             "cd '\(folder.path)' && SCHEMATHESIS_HOOKS='\(tests)/hooks.py' '\(schemathesis)'"
                 + " --config-file '\(tests)/schemathesis.toml' run --checks all --no-color"

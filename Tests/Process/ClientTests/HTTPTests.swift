@@ -81,7 +81,8 @@ struct HTTPTests {
         #expect(try process().isEmpty)
     }
 
-    @Test func `without a leader requests fail with 503, and change nothing`() async throws {
+    @Test(.enabled(if: runsSlowTests, "slow"))
+    func `without a leader requests fail with 503, and change nothing`() async throws {
         let cluster = try ExampleCluster()
         let http = try GatewayProcess(cluster.nodes[0])
         try await storeLargeValues(cluster)
@@ -117,7 +118,8 @@ struct HTTPTests {
         return Task.detached { try shell(command).code }
     }
 
-    @Test func `the gateway stops in time although a download is in progress`() async throws {
+    @Test(.enabled(if: runsSlowTests, "slow"))
+    func `the gateway stops in time although a download is in progress`() async throws {
         let cluster = try ExampleCluster()
         let http = try GatewayProcess(cluster.nodes[0])
         try await storeLargeValues(cluster)

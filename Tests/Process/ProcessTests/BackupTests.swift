@@ -171,9 +171,11 @@ extension ProcessTests {
             #expect(check.code == 0, "\(check.output)")
         }
 
-        @Test(arguments: [
-            (from: 4, to: 1, nodes: 1), (from: 1, to: 5, nodes: 1), (from: 3, to: 2, nodes: 3),
-        ])
+        @Test(
+            .enabled(if: runsSlowTests, "slow"),
+            arguments: [
+                (from: 4, to: 1, nodes: 1), (from: 1, to: 5, nodes: 1), (from: 3, to: 2, nodes: 3),
+            ])
         func `a backup is divided into another number of groups`(from: Int, to: Int, nodes: Int)
             throws
         {
@@ -311,7 +313,8 @@ extension ProcessTests {
             #expect(try skein("backup verify \(folder.url.path)/nowhere").code == 2)
         }
 
-        @Test func `an interrupted backup never looks like a complete one`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `an interrupted backup never looks like a complete one`() throws {
             let cluster = try TestCluster.running()
             try fill(cluster.nodes[0])
             let writing = writingClient(port: cluster.nodes[0].port, prefix: "load")
@@ -338,7 +341,8 @@ extension ProcessTests {
             #expect(writing.stopAndJoin().count > 10)
         }
 
-        @Test func `a backup continues from another node when its source dies`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `a backup continues from another node when its source dies`() throws {
             let cluster = try TestCluster.running()
             let leader = try #require(cluster.leader())
             let keys = try load(leader, megabytes: 30)
@@ -432,7 +436,9 @@ extension ProcessTests {
                 try client.call("SKEIN.SNAPSHOT", "READ", "1", "5", "1", "0", "2000000").isError)
         }
 
-        @Test(.enabled(if: !SmallDisk.kinds.isEmpty, "small file systems cannot be mounted here"))
+        @Test(
+            .enabled(if: runsSlowTests, "slow"),
+            .enabled(if: !SmallDisk.kinds.isEmpty, "small file systems cannot be mounted here"))
         func `a backup to a full disk fails and leaves no files`() throws {
             let kind = try #require(SmallDisk.kinds.first)
             let cluster = try TestCluster.running(nodes: 1)

@@ -180,7 +180,8 @@ extension ProcessTests {
             #expect(try missing(keys, through: last) == [])
         }
 
-        @Test func `three directories of five become one cluster, and stay as they are`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `three directories of five become one cluster, and stay as they are`() throws {
             let cluster = try TestCluster.running(
                 nodes: 5, directives: ["initial-groups 5", "replication-factor 3"])
             let client = try cluster.nodes[2].client()

@@ -26,7 +26,8 @@ extension ProcessTests {
             end
             """
 
-        @Test func `half of the keys go, and the node returns their memory`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `half of the keys go, and the node returns their memory`() throws {
             let cluster = try TestCluster.running(nodes: 1, directives: ["raft-log-cache 1mb"])
             let node = cluster.nodes[0]
             let (client, empty) = (try node.client(), node.residentBytes)

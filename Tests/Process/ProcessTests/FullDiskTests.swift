@@ -75,7 +75,8 @@ extension ProcessTests {
             #expect(serves(node, keys), "\(node.log.suffix(2000))")
         }
 
-        @Test func `deleting keys frees a full disk by a snapshot in the reserve`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `deleting keys frees a full disk by a snapshot in the reserve`() throws {
             let cluster = try TestCluster(nodes: 1, directives: Self.directives)
             let node = cluster.nodes[0]
             let disk = try SmallDisk(SmallDisk.kinds[0], megabytes: 64, at: node.dataFolder)

@@ -38,7 +38,8 @@ extension ProcessTests {
             }
         }
 
-        @Test func `KEYS * over a million keys and a value of 100 MB cost no election`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `KEYS * over a million keys and a value of 100 MB cost no election`() throws {
             let cluster = try TestCluster.running(directives: ["request-timeout 60000"])
             let loader = try #require(cluster.leader()).client(timeout: .seconds(60))
             for first in stride(from: 0, to: 1_000_000, by: 1000) {

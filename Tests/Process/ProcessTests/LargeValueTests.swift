@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 extension ProcessTests {
@@ -36,7 +37,7 @@ extension ProcessTests {
         }
 
         /// `scripts/bench --storage --tests large` does the same with ten million elements.
-        @Test(arguments: [1, 3])
+        @Test(.enabled(if: runsSlowTests, "slow"), arguments: [1, 3])
         func `large collections are written and deleted while pings of others stay under 50 ms`(
             nodes: Int
         ) throws {

@@ -84,7 +84,8 @@ extension ProcessTests {
             return shares
         }
 
-        @Test func `nodes that join by one line take their share, and clients notice nothing`()
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `nodes that join by one line take their share, and clients notice nothing`()
             throws
         {
             let cluster = try TestCluster.running(

@@ -5,7 +5,9 @@ import Testing
 extension ProcessTests {
     /// Short commands that once ended a cluster for good, and what a node says when it does crash.
     @Suite struct MemoryLimits {
-        @Test(arguments: [["maxmemory 32mb"], [], ["initial-groups 16"]])
+        @Test(
+            .enabled(if: runsSlowTests, "slow"),
+            arguments: [["maxmemory 32mb"], [], ["initial-groups 16"]])
         func `commands that allocate much kill no node, not even at the next start`(
             directives: [String]
         ) throws {

@@ -4,10 +4,12 @@ import Testing
 
 extension ProcessTests {
     @Suite struct PackageManifest {
-        @Test(arguments: [
-            ("checkouts/skein", false), ("checkouts/team/skein", false),
-            (".build/checkouts/skein", true),
-        ])
+        @Test(
+            .enabled(if: runsSlowTests, "slow"),
+            arguments: [
+                ("checkouts/skein", false), ("checkouts/team/skein", false),
+                (".build/checkouts/skein", true),
+            ])
         func `only a checkout that SwiftPM made is reduced to the library`(
             path: String, isDependency: Bool
         ) throws {

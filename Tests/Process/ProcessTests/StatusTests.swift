@@ -17,7 +17,8 @@ extension ProcessTests {
                 try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any])
         }
 
-        @Test func `the verdict follows five nodes through failures and back`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `the verdict follows five nodes through failures and back`() throws {
             let cluster = try TestCluster.running(
                 nodes: 5, directives: ["initial-groups 16", "replication-factor 3"])
             let member = cluster.nodes[4]

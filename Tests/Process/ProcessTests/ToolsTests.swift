@@ -6,7 +6,8 @@ extension ProcessTests {
     /// Standard Redis tools, run against each node of a cluster.
     @Suite(.enabled(if: isInstalled("redis-benchmark"), "redis-tools is not installed"))
     struct Tools {
-        @Test func `redis-benchmark's default tests complete through each node`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `redis-benchmark's default tests complete through each node`() throws {
             let cluster = try TestCluster.running()
             for node in cluster.nodes {
                 let (code, output) = try shell("redis-benchmark -p \(node.port) -q -n 2000 2>&1")
@@ -27,7 +28,8 @@ extension ProcessTests {
             }
         }
 
-        @Test func `redis-cli works in its usual ways`() throws {
+        @Test(.enabled(if: runsSlowTests, "slow"))
+        func `redis-cli works in its usual ways`() throws {
             let cluster = try TestCluster.running()
             for node in cluster.nodes {
                 let cli = "redis-cli -p \(node.port)"

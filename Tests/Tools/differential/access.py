@@ -4,7 +4,7 @@ scripts/test differential --acl
 
 import random
 
-from ..resp import Connection, is_error
+from Tests.System.harness.resp import Connection, is_error
 from .compare import without_advice
 from .generator import Generator, is_sort
 

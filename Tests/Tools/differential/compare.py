@@ -6,7 +6,7 @@ import decimal
 import math
 import re
 
-from ..resp import is_error
+from Tests.System.harness.resp import is_error
 from . import values
 
 

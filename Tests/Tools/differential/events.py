@@ -1,6 +1,6 @@
 """Compares keyspace notifications: a client of each server hears of every change of a key."""
 
-from ..resp import Connection
+from Tests.System.harness.resp import Connection
 from .compare import Mismatch
 
 END = b"the end of the sequence"

@@ -1,6 +1,6 @@
 """Draws sequences of steps from a seed."""
 
-from ..resp import encode
+from Tests.System.harness.resp import encode
 from . import commands, steps, values
 from .values import between, pick
 

@@ -9,7 +9,7 @@ import json
 import random
 import struct
 
-from ..resp import Connection, encode
+from Tests.System.harness.resp import Connection, encode
 from .report import show
 
 # Evaluates ARGV[1], and returns a text that tells all results and errors apart.

@@ -7,8 +7,9 @@ import random
 import sys
 import time
 
-from ..nodes import Redis, Skein, newer_server, wait_until_answering
-from ..resp import NULL, NULL_ARRAY, NULL_BULK, ConnectionLost, call
+from Tests.System.harness import ConnectionLost
+from Tests.System.harness.nodes import Redis, Skein, newer_server, wait_until_answering
+from Tests.System.harness.resp import NULL, NULL_ARRAY, NULL_BULK, call
 from . import access, commands, libraries, newer, scripts, values
 from .generator import EdgeCommands, Generator
 from .report import render

@@ -1,6 +1,7 @@
 """Runs steps against the reference and the server under test, and compares the replies."""
 
-from ..resp import Connection, ConnectionLost, encode
+from Tests.System.harness import ConnectionLost
+from Tests.System.harness.resp import Connection, encode
 from .compare import Mismatch, mismatch
 from .events import Listeners
 from .steps import Plain

@@ -4,7 +4,7 @@ import os
 import re
 import sys
 
-from ..resp import Connection
+from Tests.System.harness.resp import Connection
 from .compare import without_advice
 from .report import show
 

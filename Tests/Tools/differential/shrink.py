@@ -2,7 +2,7 @@
 
 import time
 
-from .. import resp
+from Tests.System.harness import resp
 from .steps import Plain
 
 TIMEOUT = 2.0  # seconds for a reply meanwhile: a missing one is waited for again and again

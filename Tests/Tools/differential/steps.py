@@ -3,7 +3,8 @@ steps, which need more than one command to compare (random picks, cursors, expir
 
 import time
 
-from ..resp import ConnectionLost, encode, is_error
+from Tests.System.harness import ConnectionLost
+from Tests.System.harness.resp import encode, is_error
 from .compare import Mismatch, raw_accepted
 
 

@@ -6,7 +6,8 @@ import pathlib
 import shutil
 import subprocess
 
-from .. import ROOT, SERVER, package
+from Tests.System.harness import ROOT, SERVER
+from .. import package
 
 FOLDER = pathlib.Path(ROOT, ".build/fuzz")
 RELEASE = pathlib.Path(SERVER).resolve().parent

@@ -9,7 +9,7 @@ import os
 import re
 import subprocess
 
-from .. import SLOWDOWN
+from Tests.System.harness import SLOWDOWN
 from .build import FOLDER, build
 from .seeds import SEEDS, TOKENS
 

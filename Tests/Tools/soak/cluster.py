@@ -9,13 +9,11 @@ import socket
 import subprocess
 import threading
 
-from .. import SERVER, nodes
-from ..etcd.client import GRPC
-from ..migration.support import Error, plain
-from ..search.support import pairs
-from ..security.production import Production
-from ..security.support import Client
-from ..trials import TOOL, run
+from Tests.System.etcd.client import GRPC
+from Tests.System.harness import SERVER, TOOL, nodes, run
+from Tests.System.harness.resp import Error, log_in, plain
+from Tests.System.search.support import pairs
+from Tests.System.security.production import Production
 from .journal import TIMEOUT, eventually
 
 # Partitions need an address for each node. Clients use 127.0.0.1, which no rule matches.
@@ -39,7 +37,7 @@ class Refusal(OSError):
     """An error reply."""
 
 
-class Session(Client):
+class Session(log_in):
     """Returns plain replies, and raises errors."""
 
     def __call__(self, *words):
@@ -52,7 +50,7 @@ class Session(Client):
         self(*words)
 
 
-class Cluster:
+class SoakCluster:
     """`running` has the nodes whose exit would be a crash, and `serving` those that clients may use. `veteran` is never restarted."""
 
     def __init__(self, site, journal):

@@ -5,8 +5,8 @@ import random
 import re
 import time
 
-from ..hostile.partition import firewall
-from ..trials import run
+from Tests.System.harness import run
+from Tests.System.hostile.test_partition import firewall
 from .cluster import ADDRESSES
 from .journal import eventually
 

@@ -5,8 +5,7 @@ import threading
 import time
 import traceback
 
-from .. import SLOWDOWN
-from ..trials import GONE
+from Tests.System.harness import GONE, SLOWDOWN
 
 TIMEOUT = 300 * SLOWDOWN  # seconds. Anything shorter is an outage or a busy machine, and no failure.
 SHOWN_MAX = 20  # failures of each kind
@@ -52,7 +51,7 @@ class Journal:
 
 
 def eventually(condition, what):
-    """Like `trials.wait`, but it polls seldom, and tells the last error."""
+    """Like `harness.wait`, but it polls seldom, and tells the last error."""
     deadline, error = time.monotonic() + TIMEOUT, None
     while time.monotonic() < deadline:
         try:

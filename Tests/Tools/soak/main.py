@@ -11,12 +11,10 @@ import signal
 import sys
 import threading
 
-from .. import execute, nodes
-from ..archive.support import children
-from ..etcd.support import parallel
-from ..security.support import Site
-from ..trials import GONE, TOOL, run
-from .cluster import TENANTS, Cluster
+from Tests.System.archive.support import children
+from Tests.System.harness import GONE, TOOL, execute, nodes, parallel, run
+from Tests.System.harness.site import Site
+from .cluster import TENANTS, SoakCluster
 from .faults import Faults
 from .journal import Journal, eventually
 from .resources import MB, Resources
@@ -32,7 +30,7 @@ FEATURES = ["histories without an anomaly", "commands in them", "values that n1 
 
 class Soak:
     def __init__(self, site, journal):
-        self.site, self.journal, self.cluster = site, journal, Cluster(site, journal)
+        self.site, self.journal, self.cluster = site, journal, SoakCluster(site, journal)
         self.resources, self.archive_times = Resources(self.cluster, journal), set()
         self.rings = [kind(self.cluster, journal) for kind in (ColdValues, Hashes, JSONDocuments)]
         self.rings += [Tenant(self.cluster, journal, tenant) for tenant in TENANTS]

@@ -10,8 +10,8 @@ import os
 import pathlib
 import time
 
-from .. import nodes
-from ..archive.support import children
+from Tests.System.archive.support import children
+from Tests.System.harness import nodes
 
 MB = 1 << 20
 # A share, and an amount. For memory that is half of a write buffer of RocksDB, and for the disk a base backup and a file of RocksDB.
@@ -33,7 +33,7 @@ class Resources:
     own samples are in samples.tsv."""
 
     def __init__(self, cluster, journal):
-        self.cluster, self.journal, self.series, self.processor_seconds = cluster, journal, collections.defaultdict(list), {}
+        self.cluster, self.journal, self.series, self.cpu_seconds = cluster, journal, collections.defaultdict(list), {}
         self.file = cluster.site.cleanup.enter_context(open(cluster.site.path("samples.tsv"), "w", buffering=1))
 
     def measurements(self):
@@ -47,7 +47,7 @@ class Resources:
                 with contextlib.suppress(OSError, IndexError):
                     role = pathlib.Path("/proc/%d/cmdline" % pid).read_text().split("\0")[1]
                     name = {"etcd": "etcd front end of " + owner, "archive": "archiver"}.get(role, owner)
-                    self.processor_seconds[pid] = nodes.processor_seconds(pid)
+                    self.cpu_seconds[pid] = nodes.cpu_seconds(pid)
                     yield name, "%s/%d" % (node.name, pid), "memory MB", nodes.resident(pid) / MB
                     yield name, "%s/%d" % (node.name, pid), "descriptors", len(os.listdir("/proc/%d/fd" % pid))
 
@@ -61,7 +61,7 @@ class Resources:
 
     def cores(self):
         """The average use by the nodes, their helpers and this program."""
-        return (sum(self.processor_seconds.values()) + time.process_time()) / self.journal.seconds()
+        return (sum(self.cpu_seconds.values()) + time.process_time()) / self.journal.seconds()
 
     def latest(self, name):
         return ", ".join("%.0f %s" % (self.series[quantity, name][-1][1], quantity) for quantity in TOLERANCES)

@@ -5,9 +5,9 @@ import os
 import random
 import subprocess
 
-from ..etcd.client import Refused
-from ..search.support import pairs
-from ..trials import GONE, TOOL
+from Tests.System.etcd.client import Refused
+from Tests.System.harness import GONE, TOOL
+from Tests.System.search.support import pairs
 from .cluster import Refusal
 from .journal import TIMEOUT, eventually
 

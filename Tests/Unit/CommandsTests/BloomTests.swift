@@ -2,6 +2,7 @@ import Bytes
 import Glibc
 import RESP
 import Store
+import TestSupport
 import Testing
 
 @testable import Bloom
@@ -23,7 +24,7 @@ extension Runner {
 
 private func items(_ numbers: Range<Int>) -> [[UInt8]] { numbers.map { Array("\($0)".utf8) } }
 
-/// `scripts/test migration 'filters.*'` compares the bits with a model.
+/// `scripts/test migration -k test_filters` compares the bits with a model.
 @Suite struct BloomTests {
     let call = Runner()
 
@@ -141,7 +142,7 @@ private func items(_ numbers: Range<Int>) -> [[UInt8]] { numbers.map { Array("\(
         #expect(drawn.count { Logarithm.of(fraction: $0) != log($0) } < 10)
     }
 
-    @Test(arguments: [false, true])
+    @Test(.enabled(if: runsSlowTests, "slow"), arguments: [false, true])
     func `a million items at one percent`(isScaling: Bool) throws {
         let count = 1_000_000
         let layout = BloomLayout(

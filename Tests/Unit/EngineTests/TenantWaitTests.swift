@@ -4,7 +4,7 @@ import Testing
 
 @_spi(Admin) @testable import Engine
 
-/// SKEIN.ETCD WAIT. `scripts/test etcd node.waiting` adds splits, moves and revocations.
+/// SKEIN.ETCD WAIT. `scripts/test etcd -k test_waiting` adds splits, moves and revocations.
 @Suite struct DeferredReadTests {
     private let put = "SKEIN.ETCD WRITE t 0 1 0 PUT k written 0 \"\"\r\n"
 

@@ -36,7 +36,7 @@ struct ManifestTests {
         let stored = try #require(JSONReader.object(in: Array(Data(contentsOf: file))))
         #expect(
             stored.sorted.text == JSONReader.object(in: Array(pod.text.utf8))?.sorted.text,
-            "run this test with SKEIN_REWRITE=1, then scripts/test deployment render")
+            "run this test with SKEIN_REWRITE=1, then scripts/test render")
     }
 
     /// A new operator with another hash would restart every pod.

@@ -1,0 +1,174 @@
+"""Makes the pages and charts from the stored results. A page has regions such as `<!-- bench etcd -->` to `<!-- end -->`, and all
+else in it stays as it is. No text here or around the regions may depend on who wins."""
+
+import json
+import os
+import re
+import statistics
+
+from Tests.System.harness import ROOT
+from ..chart import bar_chart
+
+RESULTS = "docs/benchmarks.json"
+PAGES = "README.md", "docs/benchmarks.md"
+SECTIONS = "one-node", "three-nodes", "etcd", "groups", "failover", "memory", "growth", "tiering"
+REGION = re.compile(r"(<!-- bench ([\w-]+) -->)(\n?).*?(<!-- end -->)", re.S)
+
+FOLLOWER, USUAL = "Skein, via a follower", "Redis as usually run"
+COLOURS = {"Skein": "#2563eb", FOLLOWER: "#93c5fd", "Redis": "#6b7280", "Valkey": "#9ca3af", "Kvrocks": "#d1d5db", USUAL: "#fbbf24"}
+CHARTS = {"one-node": "Requests per second of one node", "three-nodes": "Requests per second of three nodes"}
+# The lines of each load in a table.
+METRICS = {"requests/s": ["rate"], "p50, p99 ms": ["p50", "p99"], "p99 ms": ["p99"], "CPU µs": ["cpu"], "resident MB": ["resident"],
+           "bytes per key": ["bytes"]}
+
+
+def read(path):
+    with open(path, encoding="utf-8") as file:
+        return file.read()
+
+
+def write(path, text):
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(text)
+
+
+def load(path):
+    return json.loads(read(path)) if os.path.exists(path) else None
+
+
+def number(value):
+    """Whole from 10 on, and else with two significant digits."""
+    return format(round(value), ",") if value >= 9.95 else "%.1f" % value if value >= 0.995 else "%#.2g" % value
+
+
+def times(ratio):
+    return "%.2f" % ratio if 0.1 <= ratio < 10 else number(ratio)
+
+
+def bold(text, is_bold):
+    return "**%s**" % text if is_bold else text
+
+
+def median(rounds, metric="rate"):
+    return statistics.median(each[metric] for each in rounds)
+
+
+def ratio(servers, *others):
+    """The rate of the first server against that of the fastest of `others`."""
+    return median(next(iter(servers.values()))) / max(median(servers[name]) for name in others)
+
+
+def table(header, rows):
+    return "\n".join("|" + "".join(" %s |" % cell if cell else " |" for cell in row) for row in (header, ["---"] * len(header), *rows))
+
+
+def comparison(loads, *lines):
+    """A table with a column for each server. What is better than the first column is bold."""
+    def cell(servers, name, metric):
+        ours, value = median(servers[names[0]], metric), median(servers[name], metric)
+        if name in (names[0], FOLLOWER):
+            return number(value)
+        if metric == "rate":
+            return bold("%s (%s)" % (number(value), times(ours / value)), round(ours / value, 2) < 1)
+        return bold(number(value), value < ours and number(value) != number(ours))
+
+    names = list(next(iter(loads.values())))
+    return table(["", "", *names], [
+        [label * (line == lines[0]), line, *(", ".join(cell(servers, name, metric) for metric in METRICS[line]) for name in names)]
+        for label, servers in loads.items() for line in lines])
+
+
+def circumstances(report):
+    machine, sections, sizes = report["machine"], report["sections"].values(), report["sizes"]
+    spreads = [(max(rates) - min(rates)) / statistics.median(rates) for name in ("one-node", "three-nodes", "etcd", "groups", "tiering")
+               for servers in report["sections"][name]["results"].values() for rounds in servers.values()
+               for rates in [[each["rate"] for each in rounds]]]
+    return table(["", ""], [
+        ["Commit", "`%s`, measured on %s in %.0f minutes" % (
+            report["commit"], " and ".join(sorted({each["date"] for each in sections})), sum(each["seconds"] for each in sections) / 60)],
+        ["Servers", ", ".join("%s %s" % each for each in report["versions"].items())],
+        ["Machine", "%s%d cores (%s), %d GB, Linux %s. A sync of its disk takes %s ms" % (
+            "virtual, " * machine["is_virtual"], machine["cores"], machine["processor"], machine["gigabytes"], machine["kernel"],
+            number(statistics.median(each["sync_milliseconds"] for each in sections)))],
+        ["Other work", "the load average was %.1f at the start, and the processors were at most %.0f %% busy between sections" % (
+            max(each["load_average_at_start"] for each in sections), 100 * max(each["busy_before"] for each in sections))],
+        ["Rounds", "%d, of about %g s each. The fastest and the slowest typically differ by %.0f %%, and at most by %.0f %%" % (
+            sizes["rounds"], sizes["seconds"], 100 * statistics.median(spreads), 100 * max(spreads))]])
+
+
+def growth(comparisons, sizes):
+    def cell(servers):
+        return bold(times(value := ratio(servers, "three nodes")), round(value, 2) < 1) if servers else ""
+
+    labels = max(comparisons.values(), key=len)
+    rows = [[label, number(median([each for loads in comparisons.values() if label in loads for each in loads[label]["three nodes"]])),
+             *(cell(loads.get(label)) for loads in comparisons.values())] for label in labels]
+    busy = ["%.0f %%" % (100 * max(median(servers["grown"], "busy") for servers in loads.values())) for loads in comparisons.values()]
+    return "Each node has %g of a core, and each cluster about %d MB of values.\n\n" % (sizes["cores"], sizes["growth_megabytes"]) + table(
+        ["", "3 nodes, requests/s", *("%s nodes" % size for size in comparisons)], [*rows, ["the whole machine was busy, at most", "", *busy]])
+
+
+def failover(rows):
+    return table(["", "rounds", "median ms", "longest ms", "failed writes"], [
+        [label, str(len(row["pauses"])), number(statistics.median(row["pauses"])), number(max(row["pauses"])), str(row.get("errors", ""))]
+        for label, row in rows.items()])
+
+
+def memory(results, sizes):
+    members = {"%d MB in values of 4 KB, %s" % (sizes["etcd_megabytes"], when): {
+        name: [{"resident": member[metric]}] for name, member in results["etcd"].items()}
+        for when, metric in (("after loading", "resident"), ("at the peak", "peak"))}
+    return "With %s keys:\n\n%s\n\nThrough the etcd API, for each of three members:\n\n%s" % (
+        number(sizes["memory_keys"]), comparison(results["keys"], "bytes per key"), comparison(members, "resident MB"))
+
+
+def summary(results):
+    """Ranges over all loads, so that the worst result is as visible as the best."""
+    def span(loads, *others):
+        ratios = [ratio(servers, *others) for servers in loads.values()]
+        return "%s to %s" % (bold(times(min(ratios)), round(min(ratios), 2) < 1), bold(times(max(ratios)), round(max(ratios), 2) < 1))
+
+    size, grown = list(results["growth"].items())[-1]
+    return table(["Throughput of", "against", "worst to best load"], [
+        ["one node", "the faster of Redis and Valkey, syncing every write", span(results["one-node"], "Redis", "Valkey")],
+        ["three nodes", "the same with two replicas and `WAIT`", span(results["three-nodes"], "Redis", "Valkey")],
+        ["three nodes", "Redis with two replicas as it is usually run, which can lose writes", span(results["three-nodes"], USUAL)],
+        ["three nodes", "three members of etcd", span(results["etcd"], "etcd")],
+        ["16 shards", "one shard, on the same three nodes", span(results["groups"], "one group")],
+        ["%s nodes" % size, "three nodes, all capped at the same share of a core", span(grown, "three nodes")]])
+
+
+def render(report):
+    """The text of each page and chart, by its path."""
+    results, sizes = {name: section["results"] for name, section in report["sections"].items()}, report["sizes"]
+    regions = {
+        "circumstances": circumstances(report),
+        "etcd": comparison(results["etcd"], "requests/s", "p99 ms", "CPU µs"),
+        "groups": comparison(results["groups"], "requests/s", "CPU µs"),
+        "growth": growth(results["growth"], sizes),
+        "failover": failover(results["failover"]),
+        "failover-time": "%.1f s" % (statistics.median(results["failover"]["Skein, kill -9"]["pauses"]) / 1000),
+        "memory": memory(results["memory"], sizes),
+        "tiering": "%s values of 4 KB, and `maxmemory %dmb`:\n\n%s" % (number(sizes["tiered_keys"]), sizes["tiered_megabytes"], comparison(
+            results["tiering"], "requests/s", "p50, p99 ms", "CPU µs", "resident MB")),
+        "summary": "![%s](docs/three-nodes.svg)\n\n%s" % (CHARTS["three-nodes"], summary(results))}
+    files = {}
+    for name, title in CHARTS.items():
+        regions[name] = "![%s](%s.svg)\n\n%s" % (title, name, comparison(results[name], "requests/s", "p50, p99 ms", "CPU µs"))
+        rates = {label: {server: median(rounds) for server, rounds in servers.items()} for label, servers in results[name].items()}
+        files["docs/%s.svg" % name] = bar_chart(title + "; each load has its own scale", rates, COLOURS)
+
+    def fill(found):
+        start, name, line_break, end = found.groups()
+        return start + 2 * line_break + regions[name] + 2 * line_break + end
+    return files | {path: REGION.sub(fill, read(os.path.join(ROOT, path))) for path in PAGES}
+
+
+def outdated():
+    """The pages and charts that do not show the stored results."""
+    report = load(os.path.join(ROOT, RESULTS))
+    if report and set(SECTIONS) - set(report["sections"]):
+        return list(PAGES)
+    return [name for name, text in (render(report) if report else {}).items()
+            if not os.path.exists(path := os.path.join(ROOT, name)) or read(path) != text]

@@ -1,0 +1,117 @@
+"""Uses the redirect ports of a real cluster as clients of Redis Cluster do: redis-py's RedisCluster, redis-cli and
+redis-benchmark, also while nodes are killed."""
+
+import contextlib
+import functools
+import re
+import subprocess
+import time
+
+import pytest
+import redis
+
+from ..harness import ROOT, repeating
+from ..harness.nodes import free_base_port
+
+GROUPS = 6
+THREADS = 6
+
+
+def tool(*command, fails=False):
+    """What a program of Redis prints, without colours."""
+    done = subprocess.run([str(each) for each in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
+    text = re.sub(r"\x1b\[[0-9;]*m", "", done.stdout.decode())
+    assert (done.returncode != 0) == fails, "%s\n%s" % (command, text)
+    return text
+
+
+@pytest.fixture
+def nodes(site):
+    """Each node leads two groups, and all know it."""
+    redirect = free_base_port(3)
+    nodes = site.skein(3, "redirect-port %d" % redirect, "initial-groups %d" % GROUPS)
+    nodes.redirect = redirect
+    admin = redis.Redis(port=nodes.base, decode_responses=True)
+    for group in range(1, GROUPS + 1):
+        admin.execute_command("SKEIN.TRANSFER", group, group % 3 + 1)
+    while True:
+        maps = {tool("redis-cli", "-p", nodes.redirect + each, "CLUSTER", "SLOTS") for each in range(3)}
+        if len(maps) == 1 and all(str(nodes.redirect + each) in min(maps) for each in range(3)):
+            return nodes
+        time.sleep(0.1)
+
+
+@pytest.fixture
+def page(nodes):
+    """Runs what docs/clients.md says of cluster mode, with these nodes' ports."""
+    with open(ROOT + "/docs/clients.md", encoding="utf-8") as file:
+        text = file.read().split("\n## In cluster mode\n")[1].split("\n## ")[0]
+    names = {}
+    for example in re.findall(r"```python\n(.*?)```", text, re.S):
+        example = re.sub(r"\b710([123])\b", lambda found: str(nodes.redirect + int(found.group(1)) - 1), example)
+        exec(compile(example, "docs/clients.md", "exec"), names)
+    return names
+
+
+def test_redis_py(nodes, page):
+    cluster = page["redirected"]
+    assert len(cluster.get_primaries()) == 3, cluster.get_nodes()
+    names = ["key:%d" % each for each in range(500)]
+    with cluster.pipeline() as pipeline:
+        for name in names:
+            pipeline.set(name, name)
+        assert all(pipeline.execute())
+    assert cluster.mget_nonatomic(names) == names
+    assert sorted(cluster.scan_iter("key:*")) == sorted(names)
+    assert cluster.dbsize(target_nodes=cluster.PRIMARIES) >= 500
+    assert sorted(cluster.keys("key:*", target_nodes=cluster.PRIMARIES)) == sorted(names)
+    slot = cluster.keyslot("key:7")
+    assert "key:7" in cluster.cluster_get_keys_in_slot(slot, 100)
+    assert cluster.cluster_countkeysinslot(slot) >= 1
+    assert cluster.eval("return redis.call('GET', KEYS[1])", 1, "key:3") == "key:3"
+    cluster.function_load("#!lua name=trial\nredis.register_function('first', function(keys) return keys[1] end)")
+    assert [cluster.fcall("first", 1, name) for name in names[:20]] == names[:20]
+    with cluster.pipeline(transaction=True) as pipeline:
+        pipeline.incr("{one}a")
+        pipeline.incr("{one}b")
+        assert pipeline.execute() == [1, 1]
+    assert len(cluster.cluster_nodes()) == 3 and cluster.cluster_info()["cluster_state"] == "ok"
+
+
+def test_tools(nodes):
+    port = nodes.redirect
+    for each in range(20):
+        assert tool("redis-cli", "-c", "-p", port + each % 3, "SET", "cli:%d" % each, each).endswith("OK\n")
+        assert tool("redis-cli", "-c", "-p", port + 1, "GET", "cli:%d" % each).endswith("%d\n" % each)
+    for each in range(3):
+        text = tool("redis-cli", "--cluster", "check", "127.0.0.1:%d" % (port + each))
+        assert "All nodes agree about slots" in text and "All 16384 slots covered" in text, text
+    text = tool("redis-cli", "--cluster", "info", "127.0.0.1:%d" % port)
+    total = int(re.search(r"\[OK\] (\d+) keys in 3 masters", text).group(1))
+    assert total == int(tool("redis-cli", "-p", nodes.base, "DBSIZE")), text
+    assert tool("redis-cli", "--cluster", "call", "127.0.0.1:%d" % port, "PING").count("PONG") == 3
+    text = tool("redis-benchmark", "--cluster", "-p", port, "-t", "set,get,incr", "-n", 20000, "-r", 1000, "-q")
+    assert "3 master nodes" in text and "GET" in text and "rror" not in text, text
+
+
+def test_count_through_failovers(nodes, page):
+    """RedisCluster sends a command again if its reply is lost. So it may count twice, but never too little."""
+    def count(thread):
+        page["redirected"].incr("counter:%d" % thread)
+        counted[thread] += 1
+
+    counted = [0] * THREADS
+    with contextlib.ExitStack() as threads:
+        for thread in range(THREADS):
+            threads.enter_context(repeating(functools.partial(count, thread), pause=0))
+        for node in 1, 2, 3:
+            time.sleep(1)
+            nodes.kill(node)
+            time.sleep(2)
+            before = list(counted)
+            time.sleep(1)
+            assert all(now > then for now, then in zip(counted, before)), (node, before, counted)
+            nodes.start()
+    found = [int(page["redirected"].get("counter:%d" % each)) for each in range(THREADS)]
+    assert all(least <= value <= least + 10 for least, value in zip(counted, found)), (counted, found)
+    print("measured: RedisCluster counted to %d while each node was killed once" % sum(found))

@@ -1,0 +1,1 @@
+"""Checks the README's promises with default settings: beside copied directories, frozen and partitioned nodes, growth and repair."""

@@ -1,0 +1,1 @@
+"""What earlier versions wrote and named must keep working."""

@@ -1,0 +1,78 @@
+"""The chart without an operator, as rendered in conf/kubernetes/skein.yaml."""
+
+import pathlib
+import secrets
+import time
+
+from ..harness import ROOT, run
+from ..harness.marks import slow
+from ..security.production import printed
+from .clusters import CLAIMS, LIMIT_SECONDS, PodConnection, SkeinCluster, put_secret
+from .support import wait
+from .writer import Writer
+
+PODS = ["skein-%d" % ordinal for ordinal in range(3)]
+
+
+class Release:
+    """The installed chart, with what a `Writer` needs of a cluster."""
+
+    def __init__(self, site):
+        self.site = site
+        put_secret(site, "skein", {"cluster.secret": secrets.token_hex(32)})
+        site.apply(pathlib.Path(ROOT, "conf/kubernetes/skein.yaml").read_text())
+        self.await_rollout()
+
+    def await_rollout(self):
+        self.site.kubectl("rollout", "status", "--timeout=%ds" % LIMIT_SECONDS, "statefulset/skein")
+
+    def follow(self, text):
+        """Runs the block of docs/deployment.md that contains the text, with kubectl in place of Helm."""
+        step, = (block for block in printed("deployment.md", "Kubernetes") if text in block)
+        step = step.replace("helm upgrade skein conf/helm/skein --reuse-values --set replicaCount", "kubectl scale statefulset skein --replicas")
+        run("sh", "-ec", step.replace("NAMESPACE", self.site.namespace), env=self.site.env)
+        self.await_rollout()
+
+    def connect(self):
+        return PodConnection("skein.%s.svc" % self.site.namespace, 6379)
+
+    call, measured = SkeinCluster.call, SkeinCluster.measured
+
+
+@slow
+def test_scaling(site):
+    """No new connection may reach a node that has not joined yet, or was removed."""
+    release = Release(site)
+    release.follow("kubectl patch")
+    writer = Writer(release, writes_per_connection=1)
+    for count in 5, 3:
+        release.follow("replicaCount=%d" % count)
+        assert [len(release.call("SKEIN.NODES")), len(site.list(CLAIMS))] == [count, count], "members and claims"
+    writer.finish()
+
+
+@slow
+def test_losing_all_volumes(site):
+    """Founders start an empty cluster, until the step that docs/deployment.md prescribes."""
+    def replies(*command):
+        return [site.exec(pod, "redis-cli", *command, code=None).strip() for pod in PODS]
+
+    def wipe(pods):
+        since = time.time()
+        site.wipe(*("data-" + pod for pod in pods))
+        wait(lambda: {event.pod for event in site.history() if event.time > since and event.what == "start"} >= set(pods), "they restart")
+        wait(lambda: replies("PING") == ["PONG"] * 3, "the nodes run")
+
+    release = Release(site)
+    assert replies("SET", "lost", "value") == ["OK"] * 3
+    wipe(PODS)
+    wait(lambda: replies("SET", "kept", "value") == ["OK"] * 3, "a second cluster accepts writes")
+    assert replies("EXISTS", "lost") == ["0"] * 3
+
+    release.follow("kubectl patch")
+    wipe(PODS[:1])
+    wait(lambda: replies("GET", "kept") == ["value"] * 3, "the emptied node has joined again")
+    wipe(PODS)
+    time.sleep(10)  # far longer than founding takes
+    refusals = replies("SET", "key", "value")
+    assert all(reply.startswith("CLUSTERDOWN") for reply in refusals), refusals

@@ -1,0 +1,181 @@
+"""Definitions through restarts, failovers, backups and flushes; queries in transactions and scripts, with tiering and with eviction."""
+
+import concurrent.futures
+import json
+import pathlib
+
+from ..documents.support import restart
+from ..harness import TOOL, run, wait
+from ..harness.marks import variants
+from ..harness.resp import info
+from .support import found, index_memory, pairs, refused, three_nodes, when_ready, write_all
+
+COUNT = 300
+
+
+def keys(prefix, numbers):
+    return sorted("%s:%d" % (prefix, n) for n in numbers)
+
+
+def populate(client):
+    """One index is older than its documents, and the other newer."""
+    assert client("FT.CREATE hashes PREFIX 1 h: STOPWORDS 1 item SCHEMA n NUMERIC SORTABLE words TEXT WEIGHT 2") == "OK"
+    write_all(client, [["HSET", "h:%d" % n, "n", n, "words", "the item running", "parity", n % 2] for n in range(COUNT)])
+    write_all(client, [["JSON.SET", "j:%d" % n, "$", json.dumps({"tags": ["all", "t%d" % (n % 3)]})] for n in range(COUNT)])
+    for line in "FT.CREATE documents ON JSON PREFIX 1 j: SCHEMA $.tags[*] AS tag TAG", "FT.ALTER hashes SCHEMA ADD parity TAG", "FT.ALIASADD alias hashes":
+        assert client(line) == "OK", line
+
+
+def verify(client):
+    assert found(client, "alias", "the runs @parity:{1} @n:[100 +inf]") == keys("h", range(101, COUNT, 2))
+    assert found(client, "documents", "@tag:{t0}") == keys("j", range(0, COUNT, 3))
+    assert sorted(client("FT._LIST"), key=str) == [b"documents", b"hashes"]
+    described = pairs(when_ready(client, "FT.INFO", "alias"))
+    assert [described[b"index_name"], int(described[b"num_docs"]), len(described[b"attributes"])] == [b"hashes", COUNT, 3]
+
+
+@variants("groups", [1, 16], slow=[1])
+def test_failover_restart_and_restore(site, groups):
+    cluster = three_nodes(site, groups)
+    client = site.client(cluster.base)
+    populate(client)
+    assert client("FT.CREATE dropped SCHEMA n NUMERIC") == "OK"
+    leader = cluster.leader()
+    cluster.kill(leader)
+    client = site.client(cluster.ports[leader % 3])
+    assert when_ready(client, "DBSIZE") == 2 * COUNT
+    # The node that is down misses this.
+    assert when_ready(client, "FT.DROPINDEX", "dropped") == "OK"
+    verify(client)
+    cluster.start()
+    verify(site.client(cluster.ports[leader - 1]))
+    for saves in False, True:
+        for port in cluster.ports * saves:
+            wait(lambda: site.client(port)("SAVE") == "OK", "the snapshots are written")
+        restart(cluster, 1, 2, 3)
+        for port in cluster.ports:
+            verify(site.client(port))
+
+    run(TOOL, "backup", site.path("backups"), "-p", cluster.base)
+    restored = site.skein(1)
+    restored.control("wipe")
+    pathlib.Path(site.path("new.conf")).write_text("dir %s/node1\nport %d\n" % (restored.dir, restored.base))
+    run(TOOL, "restore", site.path("backups"), "--config", site.path("new.conf"), "--groups", 3)
+    restored.start()
+    verify(site.client(restored.base))
+
+
+@variants("groups", [1, 16], slow=[1])
+def test_flushes_and_drops(site, groups):
+    client, other, _ = map(site.client, three_nodes(site, groups).ports)
+    for flush in "FLUSHALL", "FLUSHDB", "FLUSHALL ASYNC":
+        populate(client)
+        assert client.many([["SELECT", 1], ["FLUSHDB"], ["SELECT", 0]]) == ["OK"] * 3
+        verify(other)
+        assert client(flush) == "OK"
+        assert other("FT._LIST") == [], flush
+        refused(other("FT.SEARCH alias *"), "Index not found")
+
+    populate(client)
+    refused(other("FT.CREATE hashes SCHEMA n NUMERIC"), "Index already exists")
+    assert client.many([["SET", "h:string", 1], ["HSET", "outside", "n", 1], ["FT.DROPINDEX", "documents"], ["FT.DROPINDEX", "hashes", "DD"]]) == ["OK", 1, "OK", "OK"]
+    assert sorted(key.decode() for key in other("KEYS *")) == ["h:string", *keys("j", range(COUNT)), "outside"]
+    for name in "hashes", "alias", "documents":
+        refused(other("FT.INFO", name), "Index not found")
+    # A new index of the same name inherits nothing.
+    assert client("FT.CREATE documents PREFIX 1 out SCHEMA n TAG") == "OK"
+    assert found(other, "documents") == ["outside"]
+
+
+@variants("groups", [1, 16], slow=[1])
+def test_transactions_and_scripts(site, groups):
+    client = site.client(three_nodes(site, groups).nodes()[0][1])
+
+    def transaction(*lines):
+        return client.many([line.split() for line in ("MULTI", *lines, "EXEC")])[-1]
+
+    assert transaction("FT.CREATE index SCHEMA n NUMERIC", "HSET a n 1", "HSET b n 2", "FT.SEARCH index * NOCONTENT") == ["OK", 1, 1, [2, b"a", b"b"]]
+    assert transaction("FT.SEARCH index * NOCONTENT", "DEL a", "HSET c n 3") == [[2, b"b", b"c"], 1, 1], "a query runs after the commands on keys"
+    error, written = transaction("FT.SEARCH missing *", "HSET d n 4")
+    refused(error, "Index not found")
+    assert written == 1
+    assert client.many([["WATCH", "b"], ["HSET", "b", "n", 5]]) == ["OK", 0]
+    assert transaction("FT.DROPINDEX index DD", "HSET b n 6") is None
+    for line in "FT.SEARCH index *", "FT.AGGREGATE index *", "FT.INFO index", "FT.DROPINDEX index", "FT.CREATE new SCHEMA n TAG":
+        refused(client("EVAL", "return redis.call(unpack(ARGV))", 0, *line.split()), "not allowed from script")
+    assert found(client, "index") == ["b", "c", "d"]
+    # In a pipeline, each query sees the writes before it and none after it.
+    replies = client.many([words for n in range(100) for words in (["HSET", "p%d" % n, "n", 9], ["FT.SEARCH", "index", "@n:[9 9]", "LIMIT", 0, 0])])
+    assert replies[1::2] == [[n + 1] for n in range(100)]
+
+
+@variants("groups", [1, 16], slow=[1])
+def test_deep_page_that_keeps_changing(site, groups):
+    """The content of all rows up to the page would exceed what a query may hold."""
+    cluster = three_nodes(site, groups, "maxmemory-clients 16mb")
+    client, writer = map(site.client, cluster.ports[:2])
+    assert client("FT.CREATE index SCHEMA n NUMERIC") == "OK"
+    write_all(client, [["HSET", "h:%d" % n, "n", n, "body", "x" * 10_000] for n in range(1000)])
+    assert client("FT.SEARCH index * INKEYS 0") == [0]
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writing = pool.submit(lambda: [writer("HSET h:903 n 903.%04d" % n) for n in range(500)])
+        while not writing.done():
+            assert client("FT.SEARCH index * SORTBY n LIMIT 900 10")[1::2] == [b"h:%d" % n for n in range(900, 910)]
+    writing.result()
+
+
+@variants("groups", [1, 16], slow=[1])
+def test_tiering(site, groups):
+    cluster = three_nodes(site, groups, "storage-engine rocksdb", "debug-spill-everything yes")
+    client = site.client(cluster.base)
+    populate(client)
+    verify(client)
+    assert client("SAVE") == "OK"
+    restart(cluster, 1, 2, 3)
+    client = site.client(cluster.base)
+    verify(client)
+    assert client("FT.SEARCH hashes * SORTBY n DESC RETURN 1 words LIMIT 0 1") == [COUNT, b"h:%d" % (COUNT - 1), [b"words", b"the item running"]]
+    assert (client("FT.AGGREGATE hashes * GROUPBY 1 @parity REDUCE COUNT 0 AS count SORTBY 1 @parity")[1:]
+            == [[b"parity", b"%d" % n, b"count", b"%d" % (COUNT // 2)] for n in (0, 1)])
+    write_all(client, [["HSET", "h:%d" % n, "n", -1] if n % 2 else ["DEL", "h:%d" % n] for n in range(COUNT)])
+    assert found(client, "hashes", "running @n:[-1 -1]") == keys("h", range(1, COUNT, 2))
+    assert found(client, "hashes", "@parity:{0} | @n:[0 +inf]") == []
+    assert sum(int(info(port, "everything")["storage_loads"]) for port in cluster.ports) > 0, "nothing was cold"
+
+
+@variants("groups", [1, 16], slow=[1])
+def test_memory_limit_and_eviction(site, groups):
+    cluster = three_nodes(site, groups, "maxmemory 8mb")
+    client = site.client(cluster.base)
+    # 2 MB of text, whose 200,000 distinct terms do not fit into the rest.
+    documents = [["HSET", "h:%d" % n, "words", " ".join("w%dx%d" % (n, each) for each in range(200))] for n in range(1000)]
+    write_all(client, documents)
+    assert client("FT.CREATE index SCHEMA words TEXT") == "OK"
+    wait(lambda: "OOM" in str(client("SET", "probe", 1)), "the index counts towards maxmemory")
+    wait(lambda: index_memory(client) > 2_000_000, "this node has built the index, too")
+    assert client("FT.DROPINDEX index") == "OK"
+    wait(lambda: client("SET", "probe", 1) == "OK", "the index's memory has returned")
+
+    for port in cluster.ports:
+        assert site.client(port)("CONFIG SET maxmemory-policy allkeys-lru") == "OK"
+    assert client("FT.CREATE index SCHEMA words TEXT") == "OK"
+
+    def compare_after_eviction():
+        client("SET", "probe", 1)
+        before, indexed, after = set(client("KEYS h:*")), {key.encode() for key in found(client, "index")}, set(client("KEYS h:*"))
+        assert after <= indexed <= before
+        return before == after and len(after) < len(documents) and after
+
+    assert wait(compare_after_eviction, "documents are evicted")
+
+
+@variants("groups", [1, 16], slow=[1])
+def test_quoted_stopwords_match_nothing(site, groups):
+    """Libraries put the values of filters in quotes. A filter that vanished would let them delete other documents."""
+    client = site.client(three_nodes(site, groups).base)
+    assert client("FT.CREATE memos SCHEMA dept TEXT kind TAG") == "OK"
+    write_all(client, [["HSET", dept, "dept", dept, "kind", "memo"] for dept in ("IT", "sales", "head of sales")])
+    for query, expected in [('@dept:("IT") @kind:{memo}', []), ('@dept:("IT sales") @kind:{memo}', []),
+                            ('@dept:("IT"|"head") @kind:{memo}', ["head of sales"]), ('@dept:("head of sales")', ["head of sales"])]:
+        assert found(client, "memos", query) == expected, query
+    assert "stopword" in str(client("FT.SEARCH", "memos", '-@dept:("IT")', "DIALECT", 2))

@@ -1,0 +1,9 @@
+from .harness.swift import STORE, TIMED, run_swift_tests
+
+
+def test_process(request):
+    run_swift_tests(request, STORE, "--filter", "ProcessTests", "--skip", "LargeValues")
+
+
+def test_units_with_a_real_clock(request):
+    run_swift_tests(request, STORE, "--filter", TIMED)

@@ -1,2 +1,0 @@
-# What `scripts/test mutate` needs. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
-need_to_build

@@ -1,3 +1,0 @@
-# What `scripts/test tiering` needs. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
-need_programs skein
-need_storage_engines

@@ -1,1 +1,0 @@
-"""`skein verify` on real servers."""
