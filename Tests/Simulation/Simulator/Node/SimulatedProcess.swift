@@ -1,7 +1,8 @@
 internal import Bytes
 internal import Cluster
 internal import DequeModule
-internal import Engine
+@_spi(Admin) internal import Engine
+internal import Groups
 internal import NodeAdmin
 internal import NodeCore
 internal import PeerProtocol
@@ -12,6 +13,7 @@ internal import Tiering
 internal import WAL
 
 @testable import Directives
+@testable import Snapshotting
 
 /// One run of the server on a simulated node. Only this part of the simulator runs the engine.
 ///
@@ -408,6 +410,13 @@ final class SimulatedProcess {
     var map: ClusterMap? { engine.clusterMap }
     var placements: [String] { engine.placements }
     var unfinishedWork: [String] { engine.unfinishedWork }
+
+    /// The snapshot that is being written, and its bytes so far.
+    var snapshotProgress: (id: SnapshotID, bytes: Int)? {
+        engine.groups.snapshots.taking.map {
+            ($0.id, $0.given * SnapshotLimits.chunkBytes + $0.stream.count)
+        }
+    }
     var keyBytes: Int { engine.keyBytes }
     var keyBytesMax: Int { engine.keyBytesMax }
     var hasCriticalWitnessLag: Bool { engine.hasCriticalWitnessLag(in: GroupID(1)) }

@@ -90,18 +90,26 @@ extension Simulation {
         // A snapshot that has failed is tried again after 30 seconds.
         let bound = options.healing + .seconds(30)
         var before = snapshotsDurable
+        var progress = nodes.map { $0.process?.snapshotProgress }
+        func hasSnapshotGrown() -> Bool {
+            zip(progress, nodes).contains { old, node in
+                guard let old, let new = node.process?.snapshotProgress else { return false }
+                return new.id == old.id && new.bytes > old.bytes
+            }
+        }
         if advance(inSteps: checkStep, within: bound, until: { unfinished().isEmpty }) {
             return true
         }
-        // At one byte per turn a snapshot takes seconds, and a group's replicas write theirs one after the other. So the
-        // wait continues while snapshots are completed, up to two for each replica: more would be a livelock. They count
+        // At one byte per turn a snapshot can take minutes, and a group's replicas write theirs one after the other. So the
+        // wait continues while snapshots grow or are completed, up to two for each replica: more would be a livelock. They count
         // only from here, because splits and merges during the first wait need further ones.
         let snapshotsMax =
             snapshotsDurable + 2 * presentNodes.count * (1 + (map?.groups.count ?? 0))
         while foundSoFar.isEmpty, options.limits.snapshotBytesPerTurn == 1,
-            before < snapshotsDurable, snapshotsDurable <= snapshotsMax
+            before < snapshotsDurable || hasSnapshotGrown(), snapshotsDurable <= snapshotsMax
         {
             before = snapshotsDurable
+            progress = nodes.map { $0.process?.snapshotProgress }
             if advance(inSteps: checkStep, within: bound, until: { unfinished().isEmpty }) {
                 return true
             }
