@@ -1,6 +1,5 @@
 """Every page of the console on a cluster that is set up by the production checklist, with each kind of login."""
 
-import types
 
 from ..harness import wait
 from ..harness.marks import slow
@@ -58,7 +57,7 @@ USES = {"overview": lambda browser, *_: browser.see("Healthy", "#verdict"), "top
 
 @slow
 def test_pages(site):
-    cluster = Production(types.SimpleNamespace(directory=site.dir, cleanup=site.cleanup), gateway=True)
+    cluster = Production(site, gateway=True)
     url, client = "https://localhost:%d/" % cluster.members[0].http, cluster.client(cluster.members[2])
     for login in "password", "token", "certificate":
         client.ok("SET", "logged in by " + login, 1)

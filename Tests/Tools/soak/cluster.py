@@ -107,7 +107,8 @@ class SoakCluster:
                 node.process.wait(TIMEOUT)
             if node.process.returncode != 0:
                 self.journal.fail("crash", "%s has the status %s after SIGTERM" % (node.name, node.process.returncode))
-        node.kill()
+        node.process.kill()
+        node.process.wait()
 
     def discard(self, node):
         self.stop(node, is_graceful=True)
