@@ -197,9 +197,9 @@ def table(port, command):
     return [{name[1:].decode(): value[1:].decode() for name, value in zip(line[1][::2], line[1][1::2])} for line in lines]
 
 
-def log_in(port, *login, tls=None):
+def log_in(port, *login, tls=None, kind=Connection):
     """Returns a `Connection`, authenticated if `login` has a password, or a user and a password. `tls` is an `SSLContext`."""
-    connection = Connection("127.0.0.1", port)
+    connection = kind("127.0.0.1", port)
     if tls:
         connection.socket = tls.wrap_socket(connection.socket, server_hostname="localhost")
     if login:

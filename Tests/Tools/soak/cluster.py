@@ -11,7 +11,7 @@ import threading
 
 from Tests.System.etcd.client import GRPC
 from Tests.System.harness import SERVER, TOOL, nodes, run
-from Tests.System.harness.resp import Error, log_in, plain
+from Tests.System.harness.resp import Connection, Error, log_in, plain
 from Tests.System.search.support import pairs
 from Tests.System.security.production import Production
 from .journal import TIMEOUT, eventually
@@ -37,7 +37,7 @@ class Refusal(OSError):
     """An error reply."""
 
 
-class Session(log_in):
+class Session(Connection):
     """Returns plain replies, and raises errors."""
 
     def __call__(self, *words):
@@ -136,7 +136,7 @@ class SoakCluster:
                 self.journal.fail(FATAL_EVENTS[event], "%s logs %s%s" % (node.name, event, rest))
 
     def session(self, node, user="admin"):
-        return Session(node.tls, user, self.production.password if user == "admin" else self.password, tls=self.production.context)
+        return log_in(node.tls, user, self.production.password if user == "admin" else self.password, tls=self.production.context, kind=Session)
 
     def etcd(self, node, tenant):
         return GRPC(node.tenants[tenant], self.production.authority.file, self.certificate)
