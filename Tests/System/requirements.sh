@@ -83,7 +83,7 @@ case "$1" in
         (need_redis_py)
         workers=3 ;;
     tiering) need_programs skein; need_storage_engines; need_redis_server; workers=2 ;;
-    verify) need_programs skein; need_redis_server; need nft nftables ip iproute2 unshare util-linux pgrep procps; workers=3 ;;
+    verify) need_programs skein; need_redis_server; need_namespaces; workers=3 ;;
     console | pictures)
         need_programs skein skein-gateway
         need_redis_server
@@ -135,7 +135,8 @@ case "$1" in
         need_programs skein skein-gateway skein-s3 skein-operator
         need_redis_cli
         need_minio
-        need openssl openssl curl curl ip iproute2 nft nftables pkill procps unshare util-linux
+        need openssl openssl curl curl
+        need_namespaces
         need_pypi kubernetes PyYAML==6.0.2
         need_kubernetes
         launcher="exec_python Tests.Tools serve-kubernetes"
