@@ -24,6 +24,15 @@ extension ProcessTests {
             let election = ContinuousClock.now - died
             #expect(elected)
             usleep(1_000_000)
+            for node in survivors {
+                _ = eventually(within: .seconds(30)) {
+                    guard
+                        case .integer(let count) = try node.client().call(
+                            "INCRBY", "counter:\(node.name)", "0")
+                    else { return false }
+                    return count > 100
+                }
+            }
 
             let histories = counting.map { $0.stopAndJoin() }
             let acknowledged = writers.flatMap { $0.stopAndJoin() }

@@ -1,10 +1,14 @@
 import Bytes
-import Engine
+import Groups
 import PeerProtocol
+import Raft
+import Replication
 import Settings
 import Testing
 
+@_spi(Admin) @testable import Engine
 @testable import NodeCore
+@testable import Routing
 
 /// Reads between the writes of a pipeline. Each sees the writes before it and none after it, and
 /// needs no round trip of its own.
@@ -160,6 +164,25 @@ import Testing
         // The node was isolated, so it has drained the connection before the last command.
         #expect(reply.hasSuffix("\r\n+OK\r\n"))
         #expect(cluster.expect("$1\r\n2\r\n", to: "GET k\r\n", try cluster.open(node)) == nil)
+    }
+
+    @Test func `placed reads and writes share one limit`() throws {
+        let cluster = try EngineCluster.formed { $0.requestTimeout = .seconds(600) }
+        let node = cluster.follower()
+        let process = try #require(cluster.nodes[node].process)
+        let limit = process.engine.context.limits.queueBytes
+        for other in 0..<3 where other != node { cluster.hold(from: node, to: other) }
+        let key = String(repeating: "k", count: 8 << 10)
+        let pipeline =
+            "SET k 1\r\n" + String(repeating: "GET \(key)\r\n", count: 16) + "SET \(key) 2\r\n"
+        for _ in 0..<2 * limit / pipeline.utf8.count {
+            cluster.send(pipeline, try cluster.open(node))
+        }
+        cluster.run(milliseconds: 50)
+        let placed = process.engine.groups.replicas[GroupID(1)].placedReadBytes
+        let queued = process.engine.router.routes[GroupID(1)].byteCount
+        #expect(placed > limit / 2)
+        #expect(placed + queued <= limit)
     }
 
     @Test func `commands that time out are refused in order`() throws {
