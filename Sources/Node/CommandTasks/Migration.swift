@@ -196,14 +196,14 @@ public struct Migration: CommandTask {
         if let line = lines.prefix(preamble.count).first(where: { $0 != "+OK" }) {
             return .error(refusal(line))
         }
-        let wasRedis = dialect != .valkey
+        // Valkey has another format for fields that expire, and Redis 7.0 knows neither server's newer streams.
+        let fallback: DumpDialect? = [.newestRedis: .valkey, .valkey: .redis][dialect]
         var moved: [Key] = []
         for (key, line) in zip(batch, lines.dropFirst(preamble.count + 1)) {
             if line == "+OK" || line.hasPrefix(":") {
                 if key.checksum != nil { moved.append(key) }
-            } else if wasRedis, line.hasPrefix("-ERR DUMP payload version") {
-                // Valkey has another format for fields that expire. Its streams suit an older Redis, too.
-                dialect = .valkey
+            } else if let fallback, line.hasPrefix("-ERR DUMP payload version") {
+                dialect = fallback
                 waiting.append(key)
             } else {
                 error = error ?? refusal(line)

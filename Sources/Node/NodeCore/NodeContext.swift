@@ -159,6 +159,9 @@ public struct NodeContext: ~Copyable {
             configuration.acceptsOnlyImporter
             ? .suspended : configuration.activeExpire ? .active : .lazy
         encodings.importID = access.importID
+        if cluster.clusterVersion >= EncodingLimits.firstLoggedVersion {
+            encodings.clusterVersion = cluster.clusterVersion
+        }
         return LoggedSettings(
             once: ClientSessions.Limits(
                 bytes: configuration.onceMaxSize,

@@ -59,7 +59,10 @@ import Testing
         return node.output(client)
     }
 
-    @Test(arguments: ["COPY a b", "RENAME a b"])
+    @Test(arguments: [
+        "COPY a b", "RENAME a b",
+        "EVAL \"redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))\" 2 a b",
+    ])
     func `a consumer that has never read stays inactive in another group`(command: String) throws {
         let node = try Self.node(groups: 4)
         let commands = [

@@ -1,10 +1,7 @@
 internal import Bytes
-internal import Cluster
 internal import Commands
-internal import RDB
 internal import Raft
 internal import Replication
-internal import Store
 
 // Commands that need whole values side by side. Their sources are copied with DUMP and RESTORE, to where the command's
 // own code then runs.
@@ -62,10 +59,8 @@ extension Planner {
     {
         var seen: Set<Word> = []
         let keys = keys.filter { seen.insert(command.words[$0]).inserted }
-        let dump =
-            environment.map.clusterVersion < Keyspace.losslessDumpsSince ? "DUMP" : "SKEIN.DUMP"
         return .first(
-            keys.flatMap { [call(dump, command, $0), call("PEXPIRETIME", command, $0)] }
+            keys.flatMap { [call("DUMP", command, $0), call("PEXPIRETIME", command, $0)] }
         ) { found in
             if let error = found.first(where: \.isError) { return .reply(error) }
             return then(

@@ -14,6 +14,8 @@ internal import Bytes
 public enum DumpFormat {
     /// The version of redis-server 7.0, whose types suffice for most values.
     static let version: UInt16 = 10
+    /// The first version with the `active-time` of consumers: Redis 7.2.
+    static let activityVersion: UInt16 = 11
     /// The first version with fields that expire: Redis 7.4.
     static let timedVersion: UInt16 = 12
     /// The first version with released entries of streams: Redis 8.8.
@@ -87,7 +89,7 @@ public enum DumpFormat {
 /// Redis and Valkey share the RDB format up to version 11. From type 22 on they give the same numbers different meanings.
 public enum DumpDialect: String, CaseIterable, Sendable {
     case redis, valkey
-    /// Like `redis`, but streams keep their idempotent producers and released entries. Only for writing.
+    /// Like `redis`, but streams keep their idempotent producers, released entries and active times. Only for writing.
     case newestRedis = "redis-8.8"
 
     /// The version of Valkey 9, which has left the numbers below to Redis.

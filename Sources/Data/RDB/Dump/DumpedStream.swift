@@ -10,7 +10,8 @@ internal import Store
 //     pending = count | (id 16 | time 8 | deliveries) ...
 //     ids = count | (id 16) ...
 //
-// In the type of Redis 8.8 a consumer has a second time, a group ends with the ids of its released entries, and the stream with
+// From the type of Redis 7.2 on, a consumer has a second time. In that of Redis 8.8 a group ends with the ids of its released
+// entries, and the stream with
 //
 //     seconds | size | producers' count | (name | count | (message | entry's id) ...) ... | added | duplicates
 
@@ -22,15 +23,25 @@ extension StreamValue: DumpableValue {
             .contains(type)
     }
 
-    /// The older type, which more servers read, unless it would lose something that the dialect can hold.
-    func dumpType(in dialect: DumpDialect?) -> DumpFormat.ValueType {
-        guard dialect == .newestRedis else { return .stream }
-        var isPlain = idempotence == nil
+    /// The cluster version from which payloads keep a consumer's `active-time`.
+    private static let activitySince: UInt32 = 7
+
+    /// The oldest type that loses nothing that the dialect can hold. More servers read the older ones.
+    func dumpType(in dialect: DumpDialect?, _ limits: EncodingLimits) -> DumpFormat.ValueType {
+        guard dialect == .newestRedis || dialect == .valkey else { return .stream }
+        var needsNewest = idempotence != nil
+        var needsActivity = false
         forEachGroup { _, group in
-            if releasedCount(of: group) > 0 { isPlain = false }
-            return isPlain
+            if releasedCount(of: group) > 0 { needsNewest = true }
+            forEachConsumer(of: group) { _, consumer in
+                if consumer.active != consumer.seen { needsActivity = true }
+                return !needsActivity
+            }
+            return true
         }
-        return isPlain ? .stream : .streamWithUnowned
+        if needsNewest, dialect == .newestRedis { return .streamWithUnowned }
+        return needsActivity && limits.clusterVersion >= Self.activitySince
+            ? .streamWithActivity : .stream
     }
 
     func dump(to writer: inout DumpWriter, bytesMax: Int) {
@@ -113,12 +124,13 @@ extension StreamValue: DumpableValue {
         if addsConsumer {
             writer.append(length: 0)
             writer.append(word: 0)
+            if type != .stream { writer.append(word: 0) }
             appendIDs(of: nil, released: adopted)
         }
         forEachConsumer(of: group) { name, consumer in
             writer.append(name)
             writer.append(word: UInt64(bitPattern: consumer.seen))
-            if isNewest { writer.append(word: UInt64(bitPattern: consumer.active)) }
+            if type != .stream { writer.append(word: UInt64(bitPattern: consumer.active)) }
             appendIDs(of: consumer, released: name.isEmpty ? adopted : 0)
             return true
         }

@@ -3,17 +3,10 @@ internal import Commands
 public import Store
 
 extension Keyspace {
-    /// The cluster version that introduced SKEIN.DUMP.
-    public static let losslessDumpsSince: UInt32 = 7
-
     /// The payload of DUMP for a key.
     ///
-    /// - Parameters:
-    ///   - dialect: nil leaves out the expiries of fields, so that every server takes the payload.
-    ///   - isLossless: a stream always gets the newest format, which has its consumers' `active-time`.
-    public func dump(
-        _ handle: KeyHandle, _ dialect: DumpDialect? = .newestRedis, isLossless: Bool = false
-    ) -> ByteBuffer {
+    /// - Parameter dialect: nil leaves out the expiries of fields, so that every server takes the payload.
+    public func dump(_ handle: KeyHandle, _ dialect: DumpDialect? = .newestRedis) -> ByteBuffer {
         switch kind(of: handle) {
         case .string:
             var writer = DumpWriter(.string)
@@ -53,11 +46,15 @@ extension Keyspace {
                 return writer.appendScore(score)
             }
             return writer.finish()
-        case .stream where isLossless || stream(handle).dumpType(in: dialect) == .streamWithUnowned:
-            var writer = DumpWriter(.streamWithUnowned)
-            stream(handle).dump(
-                as: .streamWithUnowned, to: &writer, bytesMax: Keyspace.stringBytesMax)
-            return writer.finish(version: DumpFormat.releasedVersion)
+        case .stream:
+            let type = stream(handle).dumpType(in: dialect, limits)
+            var writer = DumpWriter(type)
+            stream(handle).dump(as: type, to: &writer, bytesMax: Keyspace.stringBytesMax)
+            switch type {
+            case .streamWithUnowned: return writer.finish(version: DumpFormat.releasedVersion)
+            case .streamWithActivity: return writer.finish(version: DumpFormat.activityVersion)
+            default: return writer.finish()
+            }
         default: return dumpable(handle).payload(bytesMax: Keyspace.stringBytesMax)
         }
     }

@@ -60,7 +60,7 @@ public struct RecordPieces: ~Copyable {
             type = dialect != .valkey ? .timedHash : .earlyTimedHash
             position.firstExpiry = first
         }
-        if kind == .stream { type = keyspace.stream(handle).dumpType(in: dialect) }
+        if kind == .stream { type = keyspace.stream(handle).dumpType(in: dialect, keyspace.limits) }
         position.time = keyspace.expiryTime
         piece.beginRecord(
             keyspace.key(of: handle), type.rawValue, expiry: keyspace.absoluteExpiry(of: handle))
@@ -73,7 +73,7 @@ public struct RecordPieces: ~Copyable {
         case .hash: piece.append(length: keyspace.hash(handle).count)
         case .set: piece.append(length: keyspace.set(handle).count)
         case .sortedSet: piece.append(length: keyspace.sortedSet(handle).count)
-        case .stream: try setTailAside(keyspace.stream(handle))
+        case .stream: try setTailAside(keyspace.stream(handle), as: type)
         default:
             if let value = keyspace.chunked(handle) {
                 value.appendHead(to: &piece)
@@ -225,7 +225,9 @@ public struct RecordPieces: ~Copyable {
         position.endOffset = start
     }
 
-    private mutating func setTailAside(_ stream: StreamValue) throws(Failure) {
+    private mutating func setTailAside(_ stream: StreamValue, as type: DumpFormat.ValueType)
+        throws(Failure)
+    {
         var pending = dialect == .newestRedis ? stream.trackedCounts(at: 0).messages : 0
         stream.forEachGroup { _, group in
             pending += stream.pendingCount(of: group) + stream.consumerCount(of: group)
@@ -238,7 +240,7 @@ public struct RecordPieces: ~Copyable {
             position.end = id
             return false
         }
-        stream.appendHeadAndGroups(as: stream.dumpType(in: dialect), to: &tail)
+        stream.appendHeadAndGroups(as: type, to: &tail)
     }
 
     /// Keeps the position on the same elements.

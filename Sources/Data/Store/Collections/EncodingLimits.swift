@@ -25,6 +25,12 @@ public struct EncodingLimits: Sendable, Equatable {
     public var expiry = ExpiryMode.active
     /// The import whose writes are accepted; 0 if there never was one. It never falls.
     public var importID: UInt32 = 0
+    /// The cluster version, as far as the group's log has recorded it; 0 below `firstLoggedVersion`. A logged command whose effect
+    /// or reply differs between versions must look at this, so that all replicas switch at the same entry.
+    public var clusterVersion: UInt32 = 0
+
+    /// Older programs do not know `clusterVersion`.
+    public static let firstLoggedVersion: UInt32 = 7
 
     public init() {}
 }

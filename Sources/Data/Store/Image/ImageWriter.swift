@@ -303,7 +303,7 @@ extension EncodingLimits {
             hashMaxListpackEntries, hashMaxListpackValue, setMaxIntsetEntries,
             zsetMaxListpackEntries, zsetMaxListpackValue, streamNodeMaxBytes,
             idempotenceWindow.bits << 32 | streamNodeMaxEntries,
-            hllSparseMaxBytes, Int(importID) << 2 | expiry.rawValue,
+            Int(clusterVersion) << 20 | hllSparseMaxBytes, Int(importID) << 2 | expiry.rawValue,
         ]
     }
 
@@ -319,7 +319,9 @@ extension EncodingLimits {
         case Self.wideField:
             streamNodeMaxEntries = value & 0xffff_ffff
             idempotenceWindow = IdempotenceWindow(bits: value >> 32)
-        case 7: hllSparseMaxBytes = value
+        case 7:
+            hllSparseMaxBytes = value & 0xf_ffff
+            clusterVersion = UInt32(clamping: value >> 20)
         default:
             expiry = ExpiryMode(rawValue: value & 3) ?? .active
             importID = UInt32(truncatingIfNeeded: value >> 2)

@@ -1,6 +1,4 @@
 internal import Commands
-internal import RDB
-internal import Store
 
 extension Keys {
     /// The commands on keys of any type, with the facts of Redis 7.4.
@@ -50,9 +48,6 @@ extension Keys {
         CommandSpec(
             "skein.delifsame", arity: 3, [.write, .noscript], .keyspace,
             keys: .one(.at(1, [.rm, .access, .delete])), deleteIfSame),
-        CommandSpec(
-            "skein.dump", arity: 2, [.readonly, .noscript], .keyspace, keys: .read,
-            tips: [.nondeterministicOutput], since: Keyspace.losslessDumpsSince, dump),
         CommandSpec(
             "skein.digest", arity: 3, [.readonly, .noscript, .noMulti], .keyspace, keys: .read,
             digest),

@@ -20,7 +20,7 @@ extension Keys {
         else {
             return context.refuseAllocation()
         }
-        let payload = context.keyspace.dump(handle, isLossless: !request.matches(0, "dump"))
+        let payload = context.keyspace.dump(handle)
         // RESTORE could not take it: no argument is longer.
         if payload.count > Keyspace.stringBytesMax {
             context.reply.error(ErrorText.stringTooLong)
