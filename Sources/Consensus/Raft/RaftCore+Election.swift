@@ -63,7 +63,7 @@ extension RaftCore {
         vote = configuration.id
         setRole(.candidate, effects: &effects)
         granted.removeAll(keepingCapacity: true)
-        electionDeadline = now + electionDuration + randomUpTo(2)
+        electionDeadline = now + electionDuration(lastTerm: log.lastTerm) + randomUpTo(2)
         electionEnd = electionDeadline
         // Held until the vote and the whole log are durable. Otherwise a crash could leave a
         // candidate of the same term with a shorter log than the one that it was elected for.
@@ -204,7 +204,7 @@ extension RaftCore {
         if isGranted, role == .preCandidate, isBetter(sender, lastIndex, lastTerm) {
             // Two survivors that campaign at once would split the votes, so one of them yields.
             setRole(.follower, effects: &effects)
-            electionDeadline = now + electionDuration + randomUpTo(2)
+            electionDeadline = now + electionDuration(lastTerm: lastTerm) + randomUpTo(2)
         }
         if isGranted, role == .follower, slack.election.nanoseconds > 0,
             isBetter(sender, lastIndex, lastTerm), let contact = leaderContact(liveness: liveness)
@@ -284,7 +284,7 @@ extension RaftCore {
         }
         vote = sender
         setRole(.follower, effects: &effects)
-        electionDeadline = now + electionDuration + randomUpTo(2)
+        electionDeadline = now + electionDuration(lastTerm: lastTerm) + randomUpTo(2)
         electionEnd = electionDeadline
         pendingReason = .retry
         sendWhenDurable(.voteReply(granted: true), to: sender)

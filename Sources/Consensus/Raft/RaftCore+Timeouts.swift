@@ -16,7 +16,16 @@ extension RaftCore {
     }
 
     /// How long an election may take before another one begins.
-    var electionDuration: Interval { configuration.electionTimeout + slack.election }
+    ///
+    /// A vote counts once it is synced, so a slow disk can make every election outlast the election timeout. The time
+    /// therefore doubles, up to three times, for each term that has passed without a leader.
+    ///
+    /// - Parameter lastTerm: the term of the candidate's last log entry.
+    func electionDuration(lastTerm: Term) -> Interval {
+        let failures = term > lastTerm ? min(term - lastTerm - 1, 3) : 0
+        return Interval(nanoseconds: configuration.electionTimeout.nanoseconds << failures)
+            + slack.election
+    }
 
     var retransmitTimeout: Interval { configuration.retransmitTimeout + slack.replication }
 
