@@ -238,7 +238,7 @@ let store: [Target] = [
 
     .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
     tests("Unit/AccessTests", ["Access", "FeatureRegistry"]),
-    tests("Unit/ArchiveTests", ["Archiver", "FeatureRegistry"]),
+    tests("Unit/ArchiveTests", ["Archiver", "Replay", "FeatureRegistry"]),
     tests("Unit/BytesTests", ["Bytes"]),
     tests("Unit/ClusterTests", ["Planning"]),
     tests("Unit/CommandsTests", ["Simulator", "FeatureRegistry"]),

@@ -1292,6 +1292,7 @@ components:
         lagging: { type: boolean }
         error: { type: [string, 'null'] }
         warning: { type: [string, 'null'] }
+        notice: { type: [string, 'null'], description: 'Damage to earlier times, or a shorter retention that is pending' }
         gaps: { type: integer }
         last_cut_time: { type: [integer, 'null'] }
         last_base_time: { type: [integer, 'null'] }
@@ -1319,7 +1320,7 @@ components:
         name: { type: string }
         number: { type: integer }
         address: { type: string }
-        state: { type: string, description: 'up, loading, stopping, disk-low, disk-full, snapshot-overdue, outside, unreachable or down' }
+        state: { type: string, description: 'up, loading, stopping, disk-low, disk-full, disk-slow, disk-stalled, snapshot-overdue, outside, unreachable or down' }
         host_label: { type: string }
         zone: { type: string }
         region: { type: string, description: Empty if it has none }

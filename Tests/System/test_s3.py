@@ -160,7 +160,7 @@ def test_errors(site):
     S3Process(site, "s3://backups?endpoint=http://127.0.0.1:%d" % nodes.free_port()).fails("cannot reach", "get", "a")
     for endpoint in "host", "ftp://host", "http://host:99999", "http://":
         S3Process(site, "s3://backups?endpoint=" + endpoint).fails("an endpoint must be", "get", "a")
-    S3Process(site, "s3://backups?region=example.com/").fails("region is invalid", "get", "a")
+    S3Process(site, "s3://backups", AWS_REGION="example.com/").fails("region is invalid", "get", "a")
 
 
 def test_credentials(site):

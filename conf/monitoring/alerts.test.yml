@@ -89,6 +89,16 @@ tests:
         eval_time: 5m
         exp_samples: [{labels: '{alertname="SkeinWritesRefused",reason="import-mode"}', value: 1}]
 
+  - name: a disk is slow
+    interval: 1m
+    input_series:
+      - {series: 'skein_health_warning{job="skein",instance="n1",reason="disk-slow"}', values: "1x10"}
+      - {series: 'skein_health_warning{job="skein",instance="n1",reason="replicas-lagging"}', values: "0x5 1 0x4"}
+    promql_expr_test:
+      - expr: 'count by (alertname, reason) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="SkeinDegraded",reason="disk-slow"}', value: 1}]
+
   - name: no gateway replies
     interval: 1m
     input_series:

@@ -116,6 +116,15 @@ groups:
           summary: "{{ $labels.job }} refuses writes: {{ $labels.reason }}"
           description: "Reads may still work. 'skein status' names the nodes and the remedy."
 
+      # The reasons that are left out have alerts of their own.
+      - alert: SkeinDegraded
+        expr: skein_health_warning{job=~".*skein.*", reason!~"disk-low|policy-unmet|region-at-risk|archive-.*|standby-lagging"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.reason }}"
+          description: "'skein status' names the cause and the next step."
+
       - alert: etcdNoLeader
         expr: etcd_server_has_leader{job=~".*skein.*"} == 0
         for: 1m
@@ -217,7 +226,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The standby {{ $labels.job }} lags by {{ $value | humanizeDuration }}"
-          description: "Its reads are old, and a promotion would be slow. 'skein status' says why."
+          description: "Its reads are old, and a promotion may lose that much. 'skein status' says why."
 
   - name: skein-etcd-tenants
     rules:

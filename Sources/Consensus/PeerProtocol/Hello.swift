@@ -63,9 +63,18 @@ public struct RedirectAddress: Equatable, Sendable {
     }
 }
 
+/// How well a node's disk responds. A worse condition compares greater.
+public enum DiskCondition: Comparable, Sendable {
+    case ok
+    /// The node should not lead, and a quorum that needs it may time out.
+    case slow
+    /// The log or a snapshot makes no progress. The node is replaced after `node-replace-after`.
+    case stalled
+}
+
 /// The first frame on a link, in both directions. Sent again when `mayLackEntries`, `knownGaps`,
 /// `logSpace`, `redirects`, `events`, `maxMemory`, `isMemoryFull`, `refusesForMemory`, `refusesForDisk`, `hotBytes`,
-/// `processBytes` or `settingsVersion` has changed.
+/// `processBytes`, `disk`, `diskBytes` or `settingsVersion` has changed.
 public struct Hello: Equatable, Sendable {
     /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
@@ -146,6 +155,10 @@ public struct Hello: Equatable, Sendable {
     public var tlsPort: UInt16 = 0
     /// The `ClusterSettings.version` that is in force on the node.
     public var settingsVersion: UInt64 = 0
+    /// Version 0.1 neither sends nor reads this.
+    public var disk = DiskCondition.ok
+    /// The disk space that the data directory can have, used or free, in bytes; 0 if that is not known, and for a witness.
+    public var diskBytes = 0
 
     public init(
         name: String, node: UInt16, storeID: StoreID, boot: UInt64, membership: MembershipState,
@@ -205,7 +218,8 @@ public struct Hello: Equatable, Sendable {
         bytes.append(littleEndian: clientPort)
         bytes.append(syncMode)
         let refusals: UInt8 = (refusesForMemory ? 4 : 0) | (refusesForDisk ? 8 : 0)
-        bytes.append(UInt8(mayLackEntries ? 1 : 0) | (isMemoryFull ? 2 : 0) | refusals)
+        let condition: UInt8 = disk == .stalled ? 32 : disk == .slow ? 16 : 0
+        bytes.append(UInt8(mayLackEntries ? 1 : 0) | (isMemoryFull ? 2 : 0) | refusals | condition)
         bytes.append(varint: UInt64(knownGaps.count))
         for gap in knownGaps {
             bytes.append(littleEndian: gap.node)
@@ -238,6 +252,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(varint: settingsVersion)
         bytes.append(lengthPrefixed: Array(machine.utf8).span)
         bytes.append(lengthPrefixed: Array(region.utf8).span)
+        if diskBytes > 0 { bytes.append(varint: UInt64(diskBytes)) }
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -260,6 +275,7 @@ public struct Hello: Equatable, Sendable {
         let flags: UInt8 = try reader.read()
         (mayLackEntries, isMemoryFull) = (flags & 1 != 0, flags & 2 != 0)
         (refusesForMemory, refusesForDisk) = (flags & 4 != 0, flags & 8 != 0)
+        disk = flags & 32 != 0 ? .stalled : flags & 16 != 0 ? .slow : .ok
         let gaps = try reader.readCount()
         guard gaps <= Int(UInt16.max) else { throw .invalid("gaps") }
         for _ in 0..<gaps {
@@ -302,6 +318,7 @@ public struct Hello: Equatable, Sendable {
         settingsVersion = try reader.readVarint()
         machine = try Hello.text(reader.readLengthPrefixed())
         region = try Hello.text(reader.readLengthPrefixed())
+        if reader.remaining > 0 { diskBytes = Int(clamping: try reader.readVarint()) }
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

@@ -153,6 +153,7 @@ public final class PairLiveness: Sendable {
         /// The longest promise that the silence after a restart would cover (L7).
         var promiseMax: Interval
         var syncStarted: Instant?
+        var longestSync = Interval.seconds(0)
         var takesPart = true
         /// Distance from the boot clock to this node's cluster clock, in milliseconds.
         var clusterClock: Int64?
@@ -228,7 +229,18 @@ public final class PairLiveness: Sendable {
 
     /// The sync that began last succeeded.
     public func syncFinished(now: Instant) {
-        state.withLock { $0.syncStarted = nil }
+        state.withLock { state in
+            let started = state.syncStarted.take() ?? now
+            state.longestSync = max(state.longestSync, now - started)
+        }
+    }
+
+    /// The duration of the longest sync since the last call, including one that is in progress.
+    public func takeLongestSync(now: Instant) -> Interval {
+        state.withLock { state in
+            let running = now - (state.syncStarted ?? now)
+            return max(running, exchange(&state.longestSync, with: .seconds(0)))
+        }
     }
 
     /// This node's priority as a leader, sent in its pings.

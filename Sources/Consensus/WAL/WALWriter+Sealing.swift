@@ -20,7 +20,7 @@ extension WALWriter {
 
     /// Seals an empty batch that only carries the mark.
     public mutating func sealIdleMark() -> WALBatch {
-        invariant(needsIdleMark, "an idle mark without need")
+        invariant(isEmpty, "an idle mark with records")
         if pending.isEmpty { openPending() }
         return sealPending()
     }

@@ -5,7 +5,9 @@ extension CommandSpec {
     /// By `id`: whether the command looks at the values of its keys, and not only at the keys themselves.
     private static let readsValuesByID: [Bool] = CommandTable.all.map { spec in
         let name = spec.name.description
-        if ["dump", "copy", "object|encoding", "skein.digest"].contains(name) { return true }
+        if ["dump", "copy", "object|encoding", "skein.digest", "skein.load"].contains(name) {
+            return true
+        }
         guard spec.categories.isDisjoint(with: [.keyspace, .transaction, .stream]),
             !["memory|usage", "strlen"].contains(name)
         else { return false }

@@ -19,4 +19,14 @@ public struct CommandTraits: OptionSet, Sendable {
     public static var ignoresWritePause: Self { Self(rawValue: 1 << 6) }
     /// Every authenticated user may send it.
     public static var needsNoPermission: Self { Self(rawValue: 1 << 7) }
+    /// Its arguments are trusted like a snapshot, so only a standby's follower may send it. Its handler must refuse a client
+    /// that is not an importer; nodes check the user only for importers.
+    public static var followerOnly: Self { Self(rawValue: 1 << 8) }
+}
+
+extension CommandSpec {
+    /// The reply to another client's command with `CommandTraits.followerOnly`.
+    public static var followerOnlyError: StaticString {
+        "ERR Only the node's own follower may do that"
+    }
 }

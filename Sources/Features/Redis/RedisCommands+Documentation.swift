@@ -418,6 +418,7 @@ extension RedisCommands {
         skein.balance: Shows the load of nodes and groups, and the planned moves.
         skein.changes prefix [AFTER cursor] [COUNT count] [BLOCK milliseconds]: Returns the changes of keys with a prefix, in order.
         skein.delifsame key checksum: The last step of MIGRATE: deletes a key that has not changed.
+        skein.load key staging-key count unix-time-milliseconds header piece: Stores a value's state on a standby.
         skein.digest key unix-time-milliseconds: Returns a digest of a value, without the fields that expire by then.
         skein.drain node [ON | OFF]: Moves all replicas away from a node, or stops doing so.
         skein.events [seconds]: Lists this node's recent events.

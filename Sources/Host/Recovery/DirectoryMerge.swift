@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import NodeCore
 internal import Raft
+internal import Replication
 public import Snapshot
 public import WAL
 
@@ -21,15 +22,19 @@ public struct DirectoryMerge {
     private let plan: ClusterRecovery.Plan
     private let directories: [RemainingDirectory]
     private let choices: [Choice]
+    private let lost: [ClusterMap.Group]
 
     /// Chooses a directory for each group, and changes nothing. Reads all that it has chosen.
     ///
     /// - Parameters:
     ///   - nodeName: the name of the new cluster's member; nil for that of the first directory with keys.
+    ///   - acceptsLoss: whether groups that no directory holds begin without keys.
     ///   - seed: of the new ids.
     /// - Throws: `ClusterRecoveryError` if the directories make no whole cluster, or what reading them throws.
-    public init(_ directories: [RemainingDirectory], nodeName: String?, random seed: UInt64) throws
-    {
+    public init(
+        _ directories: [RemainingDirectory], nodeName: String?, acceptsLoss: Bool = false,
+        random seed: UInt64
+    ) throws {
         guard let first = directories.first(where: { !$0.member.isWitness }) else {
             throw ClusterRecoveryError.unusable("these are witnesses, and have no keys")
         }
@@ -38,7 +43,8 @@ public struct DirectoryMerge {
                 "\(first.member.name) and \(other.member.name) belong to different clusters")
         }
         let map = directories.reduce(first.map) { $1.map.isNewer(than: $0) ? $1.map : $0 }
-        let (whole, merges) = try ReplicaSelection(from: directories, by: map).result()
+        let (whole, merges) = try ReplicaSelection(from: directories, by: map).result(
+            acceptsLoss: acceptsLoss)
         let choices = whole.map { $0.cut(after: merges.cuts[$0.group]) }
         let node = FirstNode(first.member, name: nodeName)
         var lineage = [Lineage(high: map.clusterID.high, low: map.clusterID.low)]
@@ -51,11 +57,16 @@ public struct DirectoryMerge {
             seed: seed)
         self.directories = directories
         self.choices = choices
-        let groups = choices.map { RecoveryGroup(copying: $0.replica) }
+        lost = merges.lost
+        let groups =
+            choices.map { RecoveryGroup(copying: $0.replica) }
+            + merges.lost.map {
+                RecoveryGroup(GroupID($0.id), nil, newest: Self.emptySnapshot(of: $0))
+            }
         let skipList = ClusterRecovery.Plan.skipList(
             directories.flatMap(\.history.skipList), within: groups)
         plan = ClusterRecovery.Plan(
-            changed: choices.map(\.group), groups: groups, map: founding.map,
+            changed: groups.map(\.id), groups: groups, map: founding.map,
             records: founding.records + [.lineage(lineage), skipList],
             account: Self.account(
                 of: whole, directories, map, name: node.name, losses: merges.losses))
@@ -64,6 +75,57 @@ public struct DirectoryMerge {
     /// The snapshots that the new directory needs, each with the position of the directory that has it.
     public var snapshots: [(source: Int, snapshot: SnapshotSummary)] {
         choices.compactMap { choice in choice.replica.snapshot.map { (choice.base.source, $0) } }
+    }
+
+    private static func emptySnapshot(of group: ClusterMap.Group) -> SnapshotID {
+        SnapshotID(group: GroupID(group.id), index: 1, term: 1)
+    }
+
+    /// Writes a snapshot for each lost group. Every group needs the cluster's functions and index definitions, so this replays
+    /// the smallest remaining one in memory.
+    ///
+    /// - Parameter read: passes the image in one of the `snapshots` to its last argument, piece by piece.
+    public func writeLostGroups(
+        reading read: (_ source: Int, SnapshotID, (Span<UInt8>) throws -> Void) throws -> Void,
+        _ execute: (SnapshotCommand) throws -> Void
+    ) throws {
+        guard !lost.isEmpty else { return }
+        let map = plan.map
+        let usable = choices.filter {
+            map.group($0.group.raw) != nil
+                && ($0.replica.snapshot != nil || $0.replica.start.index == 0)
+        }
+        guard
+            let donor = usable.min(by: {
+                $0.replica.snapshot?.fileBytes ?? 0 < $1.replica.snapshot?.fileBytes ?? 0
+            })
+        else {
+            throw ClusterRecoveryError.unusable("all remaining groups are in the middle of a merge")
+        }
+        let state = OfflineState(
+            of: donor.group, slots: map.group(donor.group.raw)?.slotsAtBirth, seed: map.hashSeed)
+        state.skip(directories.flatMap(\.history.skipList))
+        if let id = donor.replica.snapshot?.id {
+            try read(donor.base.source, id) { try state.load($0) }
+            try state.endLoading(index: id.index, term: id.term)
+        }
+        for part in donor.parts {
+            try directories[part.source].readEntries(of: part.replica) { records, _ in
+                var entries = EntryRecords(records)
+                while let entry = try entries.next() { _ = try state.apply(entry) }
+                try state.spill()
+            }
+        }
+        for group in lost {
+            let id = Self.emptySnapshot(of: group)
+            try execute(
+                .begin(
+                    SnapshotHeader(
+                        id: id, clusterHigh: map.clusterID.high, clusterLow: map.clusterID.low)))
+            try state.emptySibling(id.group, slots: group.slots, seed: map.hashSeed)
+                .writeImage(chunkBytes: SnapshotLimits.chunkBytes) { try execute(.chunk(id, $0)) }
+            try execute(.finish(id))
+        }
     }
 
     /// Writes the log of the new directory. The caller has copied the `snapshots` there.

@@ -1,5 +1,6 @@
 internal import Cluster
 internal import Raft
+internal import Slots
 
 /// What a recovery makes of the merges that were in progress. It goes by the logs, since the map may be older or newer.
 ///
@@ -18,6 +19,8 @@ struct InterruptedMerges {
     let lastGroup: UInt32
     /// The last entry to keep of each group whose retirement is undone.
     private(set) var cuts: [GroupID: Place] = [:]
+    /// The groups that no directory holds, and that begin again without keys.
+    private(set) var lost: [ClusterMap.Group] = []
     private var undone: Set<UInt32> = []
 
     /// - Parameter replica: what is left of a merged group.
@@ -58,11 +61,33 @@ struct InterruptedMerges {
         groups.flatMap { [$0] + ($0.merge?.parents ?? []) }.sorted { $0.id < $1.id }
     }
 
+    /// Gives up the keys of these groups. Returns false unless all of them own slots.
+    mutating func lose(_ ids: [GroupID]) -> Bool {
+        for (at, group) in groups.enumerated() {
+            if ids.contains(GroupID(group.id)) {
+                groups[at] = ClusterMap.Group(
+                    id: group.id, slots: group.slots, placement: group.placement)
+                lost.append(groups[at])
+            } else if let parent = group.parent, ids.contains(GroupID(parent)) {
+                groups[at].parent = nil
+            }
+        }
+        return lost.count == ids.count
+    }
+
+    /// As `skein restore --slots` takes them.
+    var lostSlots: String {
+        lost.map { "\($0.slots.first.raw)-\($0.slots.last.raw)" }.joined(separator: ",")
+    }
+
     /// Lines for the operator on what may be lost.
     var losses: [String] {
-        undone.sorted().map {
-            "  any writes to \(GroupID($0)): the merge that makes it had not finished here, and is undone"
-        }
+        let slots =
+            "  ALL keys and etcd tenants of the slots \(lostSlots), and any part of a command over several groups that was in progress. To bring older keys back from an archive: skein restore --archive URL --keys '*' --slots \(lostSlots) --into HOST"
+        return (lost.isEmpty ? [] : [slots])
+            + undone.sorted().map {
+                "  any writes to \(GroupID($0)): the merge that makes it had not finished here, and is undone"
+            }
     }
 
     /// The entry that a merged group's log continues; nil unless both parents have retired.

@@ -66,8 +66,12 @@ struct ReplicaSelection {
     }
 
     /// The choices for the groups that the new cluster needs, by ascending id. Throws if they make no whole cluster.
-    func result() throws(ClusterRecoveryError) -> ([Choice], InterruptedMerges) {
-        let merges = InterruptedMerges(in: map, retirements) { choices[$0]?.replica }
+    ///
+    /// - Parameter acceptsLoss: whether data groups that no directory holds begin empty: see `InterruptedMerges.lost`.
+    func result(acceptsLoss: Bool = false) throws(ClusterRecoveryError) -> (
+        [Choice], InterruptedMerges
+    ) {
+        var merges = InterruptedMerges(in: map, retirements) { choices[$0]?.replica }
         var taken = [choices[.system]].compactMap { $0 }
         var missing: [GroupID] = taken.isEmpty ? [.system] : []
         var unborn: Set<UInt32> = []
@@ -91,9 +95,15 @@ struct ReplicaSelection {
                 )
             }
         }
-        guard missing.isEmpty else {
+        guard !missing.isEmpty else { return (taken, merges) }
+        let mayLose = taken.count > 1 && merges.lose(missing)
+        guard acceptsLoss, mayLose else {
+            let offer =
+                mayLose
+                ? ". --without-lost-slots recovers all keys but those of the slots \(merges.lostSlots)"
+                : ""
             throw .unusable(
-                "none of these directories holds \(missing.map { "\($0)" }.joined(separator: ", ")). Add another directory, or restore a backup"
+                "none of these directories holds \(missing.map { "\($0)" }.joined(separator: ", ")). Add another directory, or restore a backup\(offer)"
             )
         }
         return (taken, merges)

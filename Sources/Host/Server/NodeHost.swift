@@ -275,6 +275,7 @@ public final class NodeHost {
         secrets.joinTokens = credentials.joinTokens
         secrets.operatorTokens = credentials.operatorTokens
         secrets.fingerprints = credentials.fingerprints
+        secrets.archiveFingerprints = credentials.archiveFingerprints
         engine.adopt(secrets)
         if let security = credentials.peers { links.closeRevoked(by: security) }
         guard let keys = credentials.encryptionKeys else { return }
@@ -329,10 +330,16 @@ public final class NodeHost {
         do { try frontEnds?.follow(engine.configuration) } catch {
             say(.warning, "gateway-not-started error=\"\(error)\"")
         }
-        do { try archiver?.follow(engine.configuration, isHost: engine.hostsArchiver) } catch {
+        do {
+            try archiver?.follow(
+                engine.configuration, isHost: engine.hostsArchiver, engine.watchdogs.archiver)
+        } catch {
             say(.warning, "archiver-not-started error=\"\(error)\"")
         }
-        do { try follower?.follow(engine.configuration, isHost: engine.hostsFollower) } catch {
+        do {
+            try follower?.follow(
+                engine.configuration, isHost: engine.hostsFollower, engine.watchdogs.follower)
+        } catch {
             say(.warning, "standby-follower-not-started error=\"\(error)\"")
         }
         links.probeDirectPaths()

@@ -226,6 +226,7 @@ extension Engine {
 
     /// Reconciles the cluster with the map: its clock, its nodes, and the members, splits and placement of its groups.
     private mutating func maintainCluster() {
+        if context.capacity.disk.beginSample(now: context.now.boot) { sampleDisk() }
         groups.replicas.withControl { membership.endTurn(&$0, peers, &context) }
         if context.cluster.mayLackEntries {
             membership.considerTrust(

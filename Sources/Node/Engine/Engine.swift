@@ -42,6 +42,8 @@ public struct Engine: ~Copyable {
     @_spi(Admin) public var inquiries = Inquiries()
     @_spi(Admin) public var cuts = Cuts()
     @_spi(Admin) public var archive: ArchiveWatch?
+    /// For the archiver and a standby's follower, while this node hosts them.
+    public var watchdogs = (archiver: HelperWatchdog(), follower: HelperWatchdog())
     /// Filled by `endTurn`.
     public var outbox = Outbox()
     /// The latest time at which the host must call `tick`.
@@ -198,6 +200,7 @@ public struct Engine: ~Copyable {
         context.now = now
         context.diagnostics.update(facts, now: now.boot)
         membership.noteProcessMemory(facts.memoryBytes, &peers, &context)
+        noteDiskSize(facts)
         clients.boundSilentOutput(&context)
         clients.closeIdle(context)
         clients.watchLogins(&context)
@@ -217,6 +220,7 @@ public struct Engine: ~Copyable {
             ], now: now)
         context.watchOutages(groups.replicas)
         watchArchive()
+        superviseHelpers()
     }
 
     /// Gives the engine the host's secrets, at the start and whenever they change.

@@ -101,6 +101,8 @@ extension Membership {
         hello.maxMemory = context.dataBytesMax
         hello.hotBytes = context.hotBytesMax ?? 0
         hello.processBytes = context.capacity.announcedBytes
+        hello.disk = context.capacity.disk.condition
+        hello.diskBytes = context.capacity.announcedDiskBytes
         hello.isMemoryFull = context.capacity.isAnnouncedFull
         hello.refusesForMemory = context.capacity.announcedRefusal == .memory
         hello.refusesForDisk = context.capacity.announcedRefusal == .disk

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Cluster
 public import NodeCore
+internal import PeerProtocol
 public import Peers
 internal import Planning
 internal import Raft
@@ -68,16 +69,18 @@ extension Membership {
                 >= replicas[group].core.lastIndex
     }
 
-    /// Transfers leadership to members with more space while this node is short of it. Called once
-    /// per turn.
+    /// Transfers leadership to members with a better disk while this node's is short of space or slow. Called once per turn.
     public func considerSpace(
         _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         guard context.capacity.mustTransfer(now: context.now.boot) else { return }
-        let better = peers.all.filter {
-            $0.space < context.capacity.onDisk && peers.isLinked($0.id)
+        // A slow disk still accepts all commands, and a nearly full one at least deletions.
+        func severity(_ space: LogSpace, _ disk: DiskCondition) -> Int {
+            space == .full || disk == .stalled ? 3 : space == .low ? 2 : disk == .slow ? 1 : 0
         }
-        .sorted { $0.space < $1.space }
+        let own = severity(context.capacity.onDisk, context.capacity.disk.condition)
+        let better = peers.all.filter { severity($0.space, $0.disk) < own && peers.isLinked($0.id) }
+            .sorted { severity($0.space, $0.disk) < severity($1.space, $1.disk) }
         let moment = context.moment
         for group in control.replicas.ids where control.replicas[group].isLeader {
             _ = better.first { control.transferLeadership(in: group, to: $0.id, moment) }
@@ -109,7 +112,7 @@ extension Membership {
     func considerPreference(
         _ control: inout LeaderControl, _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        guard prefersPeer(control.replicas, peers, context), context.capacity.onDisk == .ample
+        guard prefersPeer(control.replicas, peers, context), context.capacity.isDiskHealthy
         else {
             return
         }

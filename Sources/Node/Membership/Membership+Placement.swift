@@ -86,7 +86,7 @@ extension Membership {
         }
         if proposeNodes(decision.change, &control, &peers, &context) {
             if decision.reason == .receiverStalls {
-                // A receiver that is up can only have stalled for lack of disk space.
+                // A receiver that is up can only have stalled because of its disk.
                 for node in map.placement(of: decision.group)?.target ?? []
                 where !decision.target.contains(node)
                     && (node == id.raw || peers.isLinked(NodeID(node)))
@@ -168,7 +168,7 @@ extension Membership {
         .seconds(Int64(context.configuration.mergeAfterSeconds))
     }
 
-    /// Declares a node dead once it has been disconnected for longer than `node-replace-after`, and reinstates it when
+    /// Declares a node dead once it has been absent for longer than `node-replace-after`, and reinstates it when
     /// it returns. Returns whether such a change is pending.
     private mutating func considerAbsence(
         _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
@@ -177,8 +177,10 @@ extension Membership {
         let timeout = Interval.seconds(Int64(context.configuration.nodeReplaceAfterSeconds))
         for member in map.staying {
             let node = NodeID(member.id)
-            let isGone = peers.isUnlinked(node, for: timeout, context)
-            guard isGone != member.isAway, isGone || node == id || peers.isLinked(node) else {
+            let isGone = peers.isAbsent(node, for: timeout, context)
+            guard isGone != member.isAway,
+                isGone || !peers.isAbsent(node, for: .seconds(0), context)
+            else {
                 continue
             }
             guard !isGone || timeout > .seconds(0) else { continue }
@@ -194,7 +196,7 @@ extension Membership {
         return false
     }
 
-    /// When the next disconnected node is due to be declared dead. Nil if there is none, if this node does not lead the
+    /// When the next absent node is due to be declared dead. Nil if there is none, if this node does not lead the
     /// system group, or if `node-replace-after` is 0.
     public func nextAbsence(
         _ map: ClusterMap, _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
@@ -204,8 +206,9 @@ extension Membership {
         guard replicas[.system].isLeader, timeout > .seconds(0) else { return nil }
         var next: Instant?
         for at in peers.indices
-        where peers[at].link == nil && map.member(peers[at].id.raw)?.isAway == false {
-            let end = peers[at].unlinkedSince + timeout
+        where map.member(peers[at].id.raw)?.isAway == false {
+            guard let since = peers.absentSince(at) else { continue }
+            let end = since + timeout
             next = min(next ?? end, end)
         }
         return next
@@ -228,10 +231,15 @@ extension Membership {
         conditions.slight = context.limits.slightLoad
         conditions.evicts = context.configuration.eviction.policy != .noEviction
         if let map { loads.describe(map, in: &conditions) }
+        let disks =
+            peers.all.map { $0.hello?.diskBytes ?? 0 } + [context.capacity.announcedDiskBytes]
+        // Smaller groups do not help a disk that cannot hold its share, and one such disk must not cause hundreds of splits.
+        let share = conditions.loads.values.reduce(0) { $0 + $1.bytes } / disks.count
+        conditions.smallestDiskBytes = max(share, disks.filter { $0 > 0 }.min() ?? .max)
         if context.configuration.autoSplit {
             conditions.mayMerge = context.configuration.autoMerge
             conditions.policy = SplitPolicy(
-                bytes: context.configuration.splitSize,
+                bytes: min(context.configuration.splitSize, conditions.groupBytesMax),
                 shareBytes: context.configuration.splitShareSize,
                 rate: context.configuration.splitLoad,
                 groupsMax: context.configuration.splitMaxGroups)
@@ -261,13 +269,14 @@ extension Membership {
         var conditions = conditions(replicas, peers, context)
         conditions.resting = loads.resting(at: now)
         conditions.filled = loads.filled(at: now)
-        for peer in peers.all where !peers.isLinked(peer.id) || peer.space != .ample {
+        for peer in peers.all
+        where !peers.isLinked(peer.id) || peer.space != .ample || peer.disk == .stalled {
             conditions.unavailable.insert(peer.id.raw)
             if peers.isLinked(peer.id) || peer.unlinkedSince + Self.receiverTimeout <= now {
                 conditions.stalled.insert(peer.id.raw)
             }
         }
-        if context.capacity.onDisk != .ample {
+        if context.capacity.onDisk != .ample || context.capacity.disk.condition == .stalled {
             conditions.unavailable.insert(id.raw)
             conditions.stalled.insert(id.raw)
         }
@@ -282,7 +291,7 @@ extension Membership {
         -> [UInt16: Int]
     {
         var priorities: [UInt16: Int] = [:]
-        if context.capacity.onDisk == .ample, !context.isLoading {
+        if context.capacity.isDiskHealthy, !context.isLoading {
             priorities[id.raw] = context.configuration.leaderPriority
         }
         for peer in peers.all where peer.watch.wellSince != nil {

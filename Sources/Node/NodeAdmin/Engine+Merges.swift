@@ -41,6 +41,15 @@ extension Engine {
         {
             return reply(index, "ERR The groups cannot be merged: \(reason)")
         }
+        guard
+            pair.reduce(0, { $0 + (loads[$1.id]?.load.bytes ?? 0) }) <= conditions.smallestDiskBytes
+                / 3
+        else {
+            return reply(
+                index,
+                "ERR The groups cannot be merged: the smallest disk may not hold the snapshots of so large a group"
+            )
+        }
         return submit(.planMerge(group: pair[0].id, with: pair[1].id), index)
     }
 }

@@ -77,7 +77,7 @@ extension Engine {
         do throws(ConfigSetError) {
             try changed.set((2..<request.count).map { request.text($0) })
             try checkCapacity(for: changed)
-            try checkStandbySource(of: changed)
+            try checkArchivePlaces(of: changed, setBy: index)
         } catch {
             guard case .unknown(let name) = error,
                 let at = (2..<request.count).first(where: { request.text($0) == name })

@@ -1,4 +1,5 @@
 internal import Access
+internal import Bytes
 internal import Cluster
 internal import Commands
 internal import Directives
@@ -18,6 +19,7 @@ internal import Settings
 // Only for the follower:
 //
 //     SKEIN.STANDBY BEGIN                  replies with the id of a new import, which shuts out earlier followers
+//     SKEIN.STANDBY ALIVE                  confirms that it works: see `HelperWatchdog`
 //     SKEIN.STANDBY ADOPT name value ...   takes over the primary's users and directives
 //     SKEIN.STANDBY REPORT record          stores its progress. The phase `promoted` opens the cluster
 extension Engine {
@@ -32,6 +34,11 @@ extension Engine {
             let bytes = standbyRecord.encoded
             return reply(index) { $0.bulk(bytes.span) }
         }
+        if request.count == 2, request.word(1) == "alive" {
+            do { try requireFollower(index) } catch { return reply(index, error.error) }
+            watchdogs.follower.confirm(now: context.now.boot)
+            return reply(index) { $0.ok() }
+        }
         let change: Result<(values: Values, result: Int), SettingsRefusal>
         do throws(SettingsRefusal) {
             change = .success(try standbyChange(index, request))
@@ -44,8 +51,22 @@ extension Engine {
         }
     }
 
-    /// Refuses a `standby-of` that was meant for the standby, but was sent to its primary.
-    func checkStandbySource(of changed: Configuration) throws(ConfigSetError) {
+    /// Refuses a place that the configuration file does not allow, and a `standby-of` that was meant for the standby, but was
+    /// sent to its primary.
+    func checkArchivePlaces(of changed: Configuration, setBy index: Int) throws(ConfigSetError) {
+        let (file, current) = (membership.settings.file.archive, context.configuration.archive)
+        // The Kubernetes operator writes the files, too.
+        let isOperator = clients.userName(index) == Array(HostSecrets.operatorUser.utf8)
+        for (name, url) in [
+            ("archive-url", changed.archive.url), ("standby-of", changed.archive.standbyOf),
+        ]
+        where !isOperator && !file.allows(url, besides: current) {
+            throw .failed(
+                directive: name,
+                reason:
+                    "archive-allowed-urls in this node's configuration file does not allow that place"
+            )
+        }
         guard changed.isStandby, !context.configuration.isStandby,
             changed.archive.standbyOf == changed.archive.url
         else { return }

@@ -39,6 +39,8 @@ public struct HostSecrets: Sendable {
     public var operatorTokens: [String] = []
     /// The public names of the cluster secrets. The first is the one in use.
     public var fingerprints: [String] = []
+    /// The same for the keys with which this node would open an archive.
+    public var archiveFingerprints: [String] = []
     /// With this secret the node's front ends act for their callers (`SKEIN.PROXY`). If it is empty, none can.
     public var gatewayToken = ""
     /// The password of `archiverUser`; if it is empty, there is none.

@@ -64,6 +64,14 @@ public struct NodeContext: ~Copyable {
     @inlinable
     public var clusterTime: Int64? { cluster.clockOffset.map { now.boot.milliseconds + $0 } }
 
+    /// Milliseconds since 1970 as a majority of the nodes has them. This node's wall clock counts only while it agrees with
+    /// the cluster clock, which is up to 100 ms less precise, or while there is no cluster clock.
+    public var date: Int64 {
+        guard let agreed = clusterTime.map({ $0 - cluster.ahead }), abs(agreed - now.wall) > 100
+        else { return now.wall }
+        return agreed
+    }
+
     /// The current event's time, for the replicas. It is inlined, so that a read builds only the fields that it uses.
     @inlinable @inline(__always)
     public var moment: Moment {

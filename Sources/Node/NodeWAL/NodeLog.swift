@@ -24,6 +24,9 @@ public struct NodeLog: ~Copyable {
     private var hasMoved = false
     private var oldest: (holder: GroupID?, asOf: UInt64)?
     private var sealedAt = Instant(nanoseconds: 0)
+    private var isProbeWanted = false
+    /// A batch that was written but not synced when `unsyncedTime` first saw it.
+    private var unsynced: (batch: UInt64, since: Instant)?
     private let addressOnly = AddressOnly()
 
     public init(_ writer: consuming WALWriter) { self.writer = writer }
@@ -100,8 +103,25 @@ public struct NodeLog: ~Copyable {
         if batch == nil, writer.needsIdleMark, sealedAt + Self.idleMarkAfter <= now {
             batch = writer.sealIdleMark()
         }
+        if exchange(&isProbeWanted, with: false), batch == nil {
+            writer.requireSync()
+            batch = writer.sealIdleMark()
+        }
         if batch != nil { sealedAt = now }
         return batch
+    }
+
+    /// Has an empty batch written and synced if the log has been idle for `interval`, to test the disk.
+    public mutating func probe(ifIdleFor interval: Interval, now: Instant) {
+        isProbeWanted = !isWriting && sealedAt + interval <= now
+    }
+
+    /// For how long a written batch has been waiting for the background sync, at least. Call it once a second.
+    public mutating func unsyncedTime(now: Instant) -> Interval {
+        if unsynced?.batch ?? 0 <= durableBatch {
+            unsynced = writtenBatch > durableBatch ? (writtenBatch, now) : nil
+        }
+        return now - (unsynced?.since ?? now)
     }
 
     /// The host has written everything up to `batch`, and synced everything up to `synced`.

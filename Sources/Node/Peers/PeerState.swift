@@ -21,6 +21,10 @@ public struct PeerState {
     }
     /// How much space its disk has, according to that hello.
     public private(set) var space = LogSpace.ample
+    /// How well its disk responds, according to that hello.
+    public var disk: DiskCondition { hello?.disk ?? .ok }
+    /// Whether its disk has space and responds promptly.
+    public var isDiskHealthy: Bool { space == .ample && disk == .ok }
     /// When to dial next; nil if no dial is scheduled.
     var dialAt: Instant?
     /// How long to wait after the next failure.

@@ -8,6 +8,8 @@ internal import Settings
 public struct PeerWatch {
     /// Since when the peer has been healthy, over one link to one process; nil when it is not.
     public internal(set) var wellSince: Instant?
+    /// Since when its disk has been stalled; nil when it is not.
+    public internal(set) var stalledSince: Instant?
     /// The link over which it has been healthy.
     var link: LinkID?
     /// How long it must have been healthy before leadership is transferred to it.
@@ -25,6 +27,7 @@ extension Peers {
         for at in indices {
             watchClock(at, &context)
             watchHealth(at, now: context.now.boot, context)
+            if noteStall(at, now: context.now.boot) { context.reconcile(at: context.now.boot) }
         }
         return true
     }
@@ -42,13 +45,13 @@ extension Peers {
         }
     }
 
-    /// A peer is healthy if it responds over the same link as before, has space on its disk, lacks no entry that it
+    /// A peer is healthy if it responds over the same link as before, has a healthy disk, lacks no entry that it
     /// acknowledged, has a clock that agrees with this node's, and has loaded its data.
     private mutating func watchHealth(_ at: Int, now: Instant, _ context: borrowing NodeContext) {
         let peer = all[at]
         let isWell =
             self.isLinked(peer.id) && context.liveness.isUp(peer.id, now: now)
-            && peer.space == .ample && peer.hello?.mayLackEntries == false
+            && peer.isDiskHealthy && peer.hello?.mayLackEntries == false
             && !peer.watch.clockDisagrees && !context.liveness.isLoading(peer.id)
         self.noteHealth(at, isWell: isWell, now: now)
     }
@@ -60,6 +63,23 @@ extension Peers {
         guard node != context.id, !self.isLinked(node) else { return false }
         guard let at = self.index(of: node) else { return true }
         return all[at].unlinkedSince + time <= context.now.boot
+    }
+
+    /// Since when a peer has been of no use as a replica, because it has no link or its disk is stalled; otherwise nil.
+    /// If half of the disks stall, the cause is shared, and moving replicas would only add to the load.
+    public func absentSince(_ at: Int) -> Instant? {
+        let isMinority = 2 * all.count { $0.disk == .stalled } <= all.count
+        let stalled = isMinority ? all[at].watch.stalledSince : nil
+        return isLinked(all[at].id)
+            ? stalled : min(all[at].unlinkedSince, stalled ?? .distantFuture)
+    }
+
+    /// Whether `node` has been absent for at least `time`. False for this node; true for an unknown node.
+    public func isAbsent(_ node: NodeID, for time: Interval, _ context: borrowing NodeContext)
+        -> Bool
+    {
+        guard let at = self.index(of: node) else { return node != context.id }
+        return absentSince(at).map { $0 + time <= context.now.boot } ?? false
     }
 
     /// Whether a peer moves cold values to disk, as of its last hello.

@@ -172,6 +172,8 @@ public struct Peers: ~Copyable {
         all[at].hello?.mayLackEntries = hello.mayLackEntries
         all[at].hello?.knownGaps = hello.knownGaps
         all[at].hello?.logSpace = hello.logSpace
+        all[at].hello?.disk = hello.disk
+        all[at].hello?.diskBytes = hello.diskBytes
         all[at].hello?.redirects = hello.redirects
         all[at].hello?.events = hello.events
         all[at].hello?.settingsVersion = hello.settingsVersion
@@ -229,6 +231,12 @@ public struct Peers: ~Copyable {
         guard now >= watchAt, !all.isEmpty else { return false }
         watchAt = now + EngineLimits.peerWatchInterval
         return true
+    }
+
+    /// Notes whether a peer's disk is stalled. Returns whether the result has changed.
+    mutating func noteStall(_ at: Int, now: Instant) -> Bool {
+        let since = all[at].disk == .stalled ? all[at].watch.stalledSince ?? now : nil
+        return exchange(&all[at].watch.stalledSince, with: since) != since
     }
 
     /// Notes whether a peer's clock runs at a different speed. Returns whether the result has changed.

@@ -23,6 +23,8 @@ public struct Conditions: Sendable {
     public var priorities: [UInt16: Int] = [:]
     /// `maxmemory` of the nodes that have one, in bytes.
     public var memoryLimits: [UInt16: Int] = [:]
+    /// The least disk space that a node with keys has for its data directory.
+    public var smallestDiskBytes = Int.max
     /// Whether `maxmemory-policy` lets nodes evict keys.
     public var evicts = false
     /// Nodes that cannot receive a replica now.
@@ -39,6 +41,10 @@ public struct Conditions: Sendable {
     public var slight = GroupLoad.slight
 
     public init() {}
+
+    /// The largest group that the disks should hold. A new snapshot needs free space for the whole group, beside the previous
+    /// snapshots of all groups and the log.
+    public var groupBytesMax: Int { smallestDiskBytes / 8 }
 
     /// The sum of the groups' peaks, which include their present metrics.
     func peak(of groups: [ClusterMap.Group]) -> GroupLoad {

@@ -260,6 +260,7 @@ public struct RangePlan: Sendable {
         if mode == .held, policy.isWorthSharing(conditions.peak(of: groups)) { return [] }
         return zip(groups, groups.dropFirst()).filter { lower, upper in
             lower.placement.target == upper.placement.target && stays(lower) && stays(upper)
+                && conditions.peak(of: [lower, upper]).bytes <= conditions.groupBytesMax / 2
                 && policy.allowsMerge(
                     to: conditions.peak(of: [lower, upper]), total: total, parts: parts)
         }

@@ -147,6 +147,8 @@ public final class SnapshotTaking {
     /// The number of chunks given to the host, and how many of them it has written.
     private(set) var given = 0
     public private(set) var written = 0
+    /// When `Snapshotter.diskWait` first found the host busy with it, and without progress since.
+    var waitingSince: Instant?
     /// The image waits for a cold value.
     var awaitsValue = false
     /// The group's `loggedBytes` when the last slice was written.

@@ -31,6 +31,7 @@ extension Snapshotter {
         _ event: SnapshotEvent, _ replicas: inout LocalReplicas, _ wal: inout NodeLog,
         _ peers: inout Peers, _ context: inout NodeContext
     ) -> GroupID? {
+        taking?.waitingSince = nil
         switch event {
         case .written(let id, let chunks): written(id, chunks: chunks)
         case .durable(let summary): snapshotDurable(summary, &replicas, &wal, &peers, &context)
@@ -52,6 +53,16 @@ extension Snapshotter {
             }
         }
         return nil
+    }
+
+    /// For how long the snapshot that is being written has been waiting for the host, at least. Call it once a second.
+    public func diskWait(now: Instant) -> Interval {
+        guard let taking, taking.isFinished || taking.given > taking.written else {
+            return .seconds(0)
+        }
+        let since = taking.waitingSince ?? now
+        taking.waitingSince = since
+        return now - since
     }
 
     /// How often a replica asks its leader for its permit, or renews it.
@@ -167,7 +178,13 @@ extension Snapshotter {
             if !groups[group].isInherited { releasePermit(of: group, replicas, &peers, context) }
             return
         }
-        guard !replicas[group].isRunningScript, hasPermit(group, replicas, &peers, context) else {
+        // The permit only protects latency. A slow holder must not fill this node's disk.
+        let fileBytes = groups[group].durable.first?.fileBytes ?? 0
+        let cannotWait =
+            wal.oldestHolder == group && wal.heldBytes / 2 > context.walBytesMax + fileBytes
+        guard !replicas[group].isRunningScript,
+            cannotWait || hasPermit(group, replicas, &peers, context)
+        else {
             return
         }
         beginSnapshot(group, &replicas, &context)
@@ -199,6 +216,7 @@ extension Snapshotter {
     ) {
         let now = context.now.boot
         guard let taking, now < taking.startedAt + Self.turnTimeMax,
+            context.capacity.disk.condition != .stalled,
             !replicas[taking.group].isWitness, !replicas[taking.group].isReader,
             let leader = replicas[taking.group].core.leader
         else { return }
@@ -391,7 +409,10 @@ extension Snapshotter {
             && replicas[group].state.applied == newest.index
         // The same applies when the disk is nearly full.
         let isTight = context.capacity.onDisk != .ample
-        if isLong || isIdle || isTight { target = newest.index }
+        // The older snapshot must not take the space that the next one needs.
+        let host = context.diagnostics.host
+        let isScarce = host.diskTotalBytes > 0 && host.diskFreeBytes < host.diskDataBytes
+        if isLong || isIdle || isTight || isScarce { target = newest.index }
         target = min(target, truncationLimit(of: group, wal, context))
         if replicas[group].isLeader {
             for follower in replicas[group].core.followers

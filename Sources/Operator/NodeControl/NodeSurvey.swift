@@ -52,5 +52,6 @@ extension Cluster {
                     error: $0.error)
             },
             standby: status.standby.map { Standby(url: $0.url, state: $0.state, error: $0.error) })
+        reasons = status.reasons
     }
 }

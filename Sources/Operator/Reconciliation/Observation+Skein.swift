@@ -43,6 +43,8 @@ public struct Cluster: Hashable, Sendable {
     public var archive: Archive?
     /// Nil without `standby-of`, and so after a promotion.
     public var standby: Standby?
+    /// The refusals and warnings of its nodes, as SKEIN.HEALTH names them.
+    public var reasons: [String] = []
 
     public init(
         id: String, health: Health = .healthy, isSafeToStopNode: Bool = true,

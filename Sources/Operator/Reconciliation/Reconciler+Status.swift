@@ -114,18 +114,19 @@ extension Reconciler {
             if progress.isEmpty { wait("WaitingForNodes", "waiting for \(describe(absent))") }
             let members = absent.filter { member($0) != nil }
             if !members.isEmpty { warn("NodesDown", describe(members)) }
-        } else if let cluster, cluster.health == .degraded {
+        }
+        if let error = cluster?.standby?.error { warn("StandbyFailing", error) }
+        if outage == nil, absent.isEmpty, let cluster, cluster.health == .degraded {
             let states = cluster.members.filter { $0.state != "up" }.map {
                 "\($0.name) is \($0.state)"
             }
-            warn(
-                "ClusterDegraded",
-                states.first
-                    ?? "replicas are missing or behind, or writes are refused: see skein status")
+            let cause =
+                cluster.reasons.isEmpty
+                ? "replicas are missing or behind" : cluster.reasons.joined(separator: ", ")
+            warn("ClusterDegraded", states.first ?? "\(cause): skein status has the next step")
         }
         // Pods mostly fail for the same cause, so one stands for all.
         if let cause = absent.compactMap(startFailure).first { warn("PodCannotStart", cause) }
-        if let error = cluster?.standby?.error { warn("StandbyFailing", error) }
     }
 
     /// Nil if the pod may just be slow.

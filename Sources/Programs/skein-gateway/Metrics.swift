@@ -257,6 +257,12 @@ struct Metrics {
                 "skein_writes_refused", "1 while writes are refused or held for this reason",
                 value == "1" ? 1 : 0, ["reason": String(reason)])
         }
+        for (reason, value) in NodeMetrics.Facts(node["raft_health_warnings"][...]).list {
+            output.gauge(
+                "skein_health_warning",
+                "1 while the cluster is degraded for this reason, although it may serve",
+                value == "1" ? 1 : 0, ["reason": String(reason)])
+        }
     }
 
     // MARK: Tenants of the etcd API

@@ -9,7 +9,11 @@ public struct ArchiveSummary: Sendable {
     public let lagMilliseconds: Int
     public let isLagging: Bool
     public let error: String?
+    /// What the operator should know although new writes are restorable.
+    public let notice: String?
     public let gaps: Int
+    /// `baseTime` in milliseconds, or 0.
+    public let baseMilliseconds: Int
     /// Of the newest restorable cut, base backup and verification, in seconds since 1970.
     public let cutTime, baseTime, verifiedTime: Int?
 
@@ -26,7 +30,14 @@ public struct ArchiveSummary: Sendable {
         node = host.map { $0.name(of: $0.number) }
         lagMilliseconds = highest("lag_ms") ?? 0
         isLagging = highest("lagging") != nil
-        error = (host ?? newest)?.archive["error"].flatMap { $0.isEmpty ? nil : $0 }
+        func text(_ field: String) -> String? {
+            ((host.map { [$0] } ?? []) + reports).map { $0.archive.text(field) }.first {
+                !$0.isEmpty
+            }
+        }
+        error = text("error")
+        notice = text("notice")
+        baseMilliseconds = highest("last_base_ms") ?? 0
         gaps = highest("gaps") ?? 0
         cutTime = highest("last_cut_time")
         baseTime = highest("last_base_time")
@@ -39,19 +50,20 @@ public struct ArchiveSummary: Sendable {
     public var line: String {
         let state =
             cutTime == nil
-            ? "no restorable point yet"
+            ? (error == nil ? "no restorable point yet" : "failing")
             : lagMilliseconds > 0 ? "\(lagText) behind" : error == nil ? "up to date" : "failing"
         return "archive: \(url), \(state), archiver on \(node ?? "no node")"
     }
 
     /// Nil if the archive needs no attention.
     public var warning: String? {
-        guard isLagging else { return error.map { "the archiver fails: \($0)" } }
+        let nextStep = "See docs/archive.md#when-the-archive-fails"
+        guard isLagging else { return error.map { "the archive is failing: \($0). \(nextStep)" } }
         let cause =
             cutTime == nil
             ? "its first base backup is not complete"
             : "the storage is slow, or a group has no leader"
-        return "the archive lags by \(lagText): \(error ?? cause)"
+        return "the archive lags by \(lagText): \(error ?? cause). \(nextStep)"
     }
 
     /// The schema `Archive` of docs/openapi.yaml.
@@ -59,8 +71,36 @@ public struct ArchiveSummary: Sendable {
         [
             "url": .string(url), "node": JSON(node), "lag_ms": .integer(lagMilliseconds),
             "lagging": .bool(isLagging), "error": JSON(error), "warning": JSON(warning),
+            "notice": JSON(notice),
             "gaps": .integer(gaps), "last_cut_time": JSON(cutTime),
             "last_base_time": JSON(baseTime), "last_verified_time": JSON(verifiedTime),
         ]
+    }
+}
+
+extension ClusterAdmin {
+    /// Has the archiver take an independent base backup, and returns its time in milliseconds since 1970.
+    public func backUpToArchive(within limit: Duration) async throws -> Int {
+        let deadline = ContinuousClock.now + limit
+        var request: (host: String, time: Int)?
+        while true {
+            guard let archive = try await status().archive else {
+                throw AdminError(.invalid, "the cluster has no archive: set archive-url")
+            }
+            if let request, archive.baseMilliseconds > request.time {
+                return archive.baseMilliseconds
+            }
+            // Only the archiver's node remembers a request.
+            if let host = archive.node, host != request?.host {
+                let replies = try await askAll(["SKEIN.ARCHIVE", "BACKUP"]).replies
+                request = replies.first { $0.node == host }.map { (host, $0.reply.integer) }
+            }
+            guard ContinuousClock.now < deadline else {
+                throw AdminError(
+                    .unavailable,
+                    "the base backup is not complete yet: \(archive.warning ?? "it continues")")
+            }
+            try await Task.sleep(for: .milliseconds(250))
+        }
     }
 }

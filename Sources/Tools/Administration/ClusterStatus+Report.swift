@@ -23,6 +23,9 @@ extension ClusterStatus {
         }
         parts.append("\(nodes.count { $0.state == "up" }) of \(nodes.count) nodes up")
         if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
+        if nodes.contains(where: { $0.state == "up" && !$0.unheard.isEmpty }) {
+            parts.append("some links are down")
+        }
         if policy?.unmet != nil { parts.append("the placement policy is not met") }
         let atRisk = regions.filter(\.isAtRisk).map(\.name)
         if !atRisk.isEmpty, verdict != .unavailable {
@@ -31,9 +34,12 @@ extension ClusterStatus {
         if let names = search?.building, !names.isEmpty {
             parts.append("building search indexes on \(names.joined(separator: ", "))")
         }
-        if standby != nil { parts.append("a read-only standby") }
+        if let standby {
+            parts.append(
+                "a read-only standby" + (standby.warning == nil ? "" : " that needs attention"))
+        }
         if let archive, archive.warning != nil {
-            parts.append(archive.isLagging ? "the archive lags" : "the archiver fails")
+            parts.append(archive.isLagging ? "the archive lags" : "the archive is failing")
         }
         return parts.joined(separator: ", ")
     }
@@ -67,6 +73,9 @@ extension ClusterStatus {
             "\(count) The next node adds \(gain); write throughput grows with \(missing) more nodes."
     }
 
+    /// The refusals and warnings of all nodes, as SKEIN.HEALTH names them.
+    public var reasons: [String] { refusals + Set(nodes.flatMap(\.warnings)).sorted() }
+
     /// Why any node refuses or holds writes.
     private var refusals: [String] { Set(nodes.flatMap(\.refusals)).sorted() }
 
@@ -75,6 +84,12 @@ extension ClusterStatus {
         var lines = refusals.map { refusal in
             let names = nodes.filter { $0.refusals.contains(refusal) }.map(\.member.name)
             return "\(refusal) on \(names.joined(separator: ", ")): \(remedy(for: refusal))"
+        }
+        lines += nodes.filter(\.needsAttention).compactMap(\.remedy)
+        if groups.contains(where: { $0.problems.first == "no majority" }) {
+            lines.append(
+                "if these nodes are lost for good, skein recover saves what the others have: see docs/recovery.md"
+            )
         }
         if let scarceMachines {
             lines.append(
@@ -90,6 +105,7 @@ extension ClusterStatus {
                 "the placement policy cannot be met: \(obstacle). Add nodes, or change the policy")
         }
         if let warning = archive?.warning { lines.append(warning) }
+        if let notice = archive?.notice { lines.append("archive: \(notice)") }
         if let warning = standby?.warning { lines.append(warning) }
         if let warning = search?.warning { lines.append(warning) }
         // A standby's tenants are imports until its promotion.
@@ -139,6 +155,29 @@ extension ClusterStatus {
 }
 
 extension ClusterStatus.Node {
+    /// The cause of the node's state, and the next step; nil if waiting is enough.
+    fileprivate var remedy: String? {
+        let name = member.name
+        let peers = (unheard + relayed).joined(separator: ", ")
+        return switch state {
+        case "down": "\(name) does not reply. Start it, or remove it with skein node remove"
+        case "unreachable":
+            "\(name) runs, but does not reply here. Check its client port and its log"
+        case "outside": "\(name) takes no part in the cluster. Its log says why"
+        case "disk-low", "disk-full":
+            "\(name) is short of disk space. Free some, or enlarge its volume"
+        case "disk-slow":
+            "the disk of \(name) is too slow for a quorum to rely on. Check the device, or move its replicas with skein node drain"
+        case "disk-stalled":
+            "the disk of \(name) does not respond. Repair it, or its replicas move to other nodes after node-replace-after"
+        case "snapshot-overdue":
+            "\(name) cannot write snapshots, so its log grows. Look for snapshot-failed in its log"
+        case "up" where !peers.isEmpty:
+            "\(name) has no direct link to \(peers). Check the network between them"
+        default: nil
+        }
+    }
+
     fileprivate var json: JSON {
         [
             "name": .string(member.name), "number": .integer(member.number),

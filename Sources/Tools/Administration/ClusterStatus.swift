@@ -1,7 +1,7 @@
 /// Whether a cluster serves all of its keys, and whether all replicas are up. A worse verdict compares greater.
 public enum Verdict: String, Comparable, CaseIterable, Sendable {
     case healthy
-    /// Every group serves, but some have less redundancy than they should, or writes are refused.
+    /// Every group serves, but some have less redundancy than they should, writes are refused, or a node warns.
     case degraded
     /// Some group does not serve.
     case unavailable
@@ -21,11 +21,13 @@ public enum Verdict: String, Comparable, CaseIterable, Sendable {
 public struct ClusterStatus: Sendable {
     public struct Node: Sendable {
         public let member: NodeStatus.Member
-        /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`, `snapshot-overdue`; `outside` if it takes no part in the
-        /// cluster; without a reply `down`, or `unreachable` if other nodes hear it.
+        /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`, `disk-slow`, `disk-stalled`, `snapshot-overdue`; `outside` if it
+        /// takes no part in the cluster; without a reply `down`, or `unreachable` if other nodes hear it.
         public let state: String
         /// The peers that it reaches only through another member. Stopping that member would separate them.
         public let relayed: [String]
+        /// The running peers whose heartbeats it does not get. They could not elect a leader together.
+        let unheard: [String]
         /// Whether it still has older cluster-wide settings or users than another node.
         public let hasOldSettings: Bool
         /// The cluster-wide directives for which its configuration file has another value. It does not affect the verdict.
@@ -36,12 +38,14 @@ public struct ClusterStatus: Sendable {
         public let storage: NodeStatus.Storage?
         /// Why it refuses or holds writes: `import-mode`, `memory-full`, `disk-full`, `busy-script`, `client-pause` or `no-clock`.
         public let refusals: [String]
+        /// Its other reasons of SKEIN.HEALTH that it knows first-hand. Each makes the cluster degraded.
+        let warnings: [String]
         /// How many groups with keys it votes in, leads, and has a read replica of.
         public fileprivate(set) var replicas = 0, leaders = 0, readReplicas = 0
 
         /// A drained node may be stopped for as long as the operator likes.
         public var needsAttention: Bool {
-            (state != "up" || !relayed.isEmpty || hasOldSettings)
+            (state != "up" || !relayed.isEmpty || !unheard.isEmpty || hasOldSettings)
                 && !member.flags.contains("drained")
         }
     }
@@ -109,11 +113,11 @@ public struct ClusterStatus: Sendable {
     let hasImporter: Bool
     /// They do not affect the verdict.
     let tenants: [TenantSummary]
-    /// Nil without `archive-url`. It does not affect the verdict.
+    /// Nil without `archive-url`. Its problems make the cluster degraded, but do not keep a node from being stopped.
     public let archive: ArchiveSummary?
     /// The same for `standby-of`.
     public let standby: StandbySummary?
-    /// The same for secondary indexes.
+    /// Nil without secondary indexes. It does not affect the verdict.
     public let search: SearchSummary?
 
     /// The reports of the nodes that take part in the cluster, by node number.
@@ -148,9 +152,13 @@ public struct ClusterStatus: Sendable {
                 member: member,
                 state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
                 relayed: own?.relayed ?? [],
+                unheard: (own?.members ?? []).filter { peer in
+                    !peer.isHeard && !peer.flags.contains("drained")
+                        && replies.contains { $0.number == peer.number && $0.state == "up" }
+                }.map(\.name),
                 hasOldSettings: own.map { $0.settingsVersion < newestSettings } ?? false,
                 fileDiffers: own?.fileDiffers ?? [], httpPort: own?.httpPort, storage: own?.storage,
-                refusals: own?.refusals ?? [])
+                refusals: own?.refusals ?? [], warnings: own?.warnings ?? [])
         }
         for group in map.groups {
             var judged = judge(group, in: map)
@@ -165,7 +173,8 @@ public struct ClusterStatus: Sendable {
         max(
             groups.map(\.verdict).max() ?? .healthy,
             policy?.unmet != nil || regions.contains(where: \.isAtRisk) ? .degraded : .healthy,
-            nodes.contains { $0.needsAttention || !$0.refusals.isEmpty } ? .degraded : .healthy)
+            nodes.contains { $0.needsAttention || !$0.refusals.isEmpty || !$0.warnings.isEmpty }
+                ? .degraded : .healthy)
     }
 
     /// Whether all nodes are up and all voters are in sync and have their indexes, so that waiting would not add redundancy.

@@ -81,6 +81,8 @@ public struct NodeStatus: Sendable {
     let settingsVersion: Int
     /// Why it refuses or holds writes, such as `import-mode` or `memory-full`.
     let refusals: [String]
+    /// What else it knows first-hand to be wrong, such as `disk-slow` or `archive-failing`.
+    let warnings: [String]
     /// Whether the importer of a live import is connected to it.
     let hasImporter: Bool
     let httpPort: Int?
@@ -136,6 +138,7 @@ public struct NodeStatus: Sendable {
         replicasPossible = own.integer("replicas-possible")
         replicasWanted = own.integer("replicas-wanted")
         refusals = own.words("refusals")
+        warnings = own.words("warnings")
         hasImporter = own.integer("importer") == 1
         scarceMachines = own.integer("scarce-hosts")
         nodesUntilCopyset = own.integer("nodes-until-copyset")

@@ -2,14 +2,13 @@ internal import JSONCoding
 
 /// The state of a cluster with `standby-of`.
 public struct StandbySummary: Sendable {
-    /// The follower confirms only every five seconds that it is current.
-    private static let lagMillisecondsMax = 20_000
 
     /// As in `INFO standby`.
     public let url, state: String
     /// The name of the node that hosts the follower.
     private let node: String?
     private let lagMilliseconds: Int
+    private let isLagging: Bool
     /// Why the follower fails.
     public let error: String?
 
@@ -23,6 +22,7 @@ public struct StandbySummary: Sendable {
         state = fields["state"] ?? ""
         node = Int(fields["node"] ?? "").flatMap { $0 > 0 ? newest.name(of: $0) : nil }
         lagMilliseconds = Int(fields["lag_ms"] ?? "") ?? 0
+        isLagging = replies.contains { $0.warnings.contains("standby-lagging") }
         error = fields["error"].flatMap { $0.isEmpty ? nil : $0 }
     }
 
@@ -32,9 +32,10 @@ public struct StandbySummary: Sendable {
     /// Nil if the standby needs no attention.
     var warning: String? {
         if state == "superseded" { return "the archive has ended: another cluster was promoted" }
-        if let error { return "the standby does not follow: \(error)" }
-        guard lagMilliseconds >= Self.lagMillisecondsMax else { return nil }
-        return "the standby lags by \(lagMilliseconds / 1000) s, so a promotion would take longer"
+        if let error { return "the standby is failing: \(error)" }
+        guard isLagging else { return nil }
+        return
+            "the standby lags by \(lagMilliseconds / 1000) s. Check the primary's archive, and the follower's CPU time"
     }
 
     /// The schema `Standby` of docs/openapi.yaml.

@@ -1,6 +1,6 @@
 /// Why an archive cannot be read or written.
 public enum ArchiveError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// An object is missing, or differs from what was written.
+    /// An object is missing, or differs from what was written. If it is a single one, the text begins with its name.
     case damaged(String)
     /// The storage failed, which says nothing about the archive's contents.
     case storage(String)

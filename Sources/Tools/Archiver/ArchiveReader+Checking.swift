@@ -2,7 +2,7 @@ public import ArchiveFormat
 internal import ObjectStorage
 
 extension ArchiveReader {
-    /// The names of all objects that make up the archive. Any others but the heartbeat are garbage.
+    /// The names of all objects that make up the archive. Any others in its folders are garbage.
     public var neededObjects: [String] {
         guard link.number > 0 else { return [ArchiveFolder.identity] }
         let manifests = (link.checkpoint...link.number).map { ArchiveFolder.manifests.name($0) }
@@ -15,15 +15,27 @@ extension ArchiveReader {
     {
         let needed = Set(neededObjects)
         var names = needed
-        if try storage({ try objects.store.get(ArchiveFolder.heartbeat) }) != nil {
-            names.insert(ArchiveFolder.heartbeat)
+        for name in [
+            ArchiveFolder.heartbeat, ArchiveFolder.checkpointCopy, ArchiveFolder.damage,
+            ArchiveFolder.retention,
+        ]
+        where try storage({ try objects.store.get(name) }) != nil {
+            names.insert(name)
         }
         for folder in ArchiveFolder.allCases {
             names.formUnion(try objects.list(folder).map(\.name))
         }
         var problems: [String] = []
         var missing: Set<String> = []
-        // The identity was verified when the archive was opened.
+        for name in [ArchiveFolder.identity, ArchiveFolder.identityCopy] {
+            guard let object = try storage({ try objects.store.get(name) }) else {
+                if needed.contains(name) { missing.insert(name) }
+                continue
+            }
+            if (try? ArchiveIdentity(decoding: object))?.isSameArchive(as: identity) != true {
+                problems.append("\(name) is damaged")
+            }
+        }
         for (done, name) in names.sorted().enumerated() where name != ArchiveFolder.identity {
             progress(done, names.count)
             do {

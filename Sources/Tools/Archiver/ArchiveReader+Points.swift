@@ -4,7 +4,7 @@ internal import DataFiles
 extension ArchiveReader {
     /// The last cut at or before a time, in milliseconds since 1970.
     ///
-    /// - Throws: `refused`, with the nearest possible times, if it is in a gap or before the oldest backup.
+    /// - Throws: `refused`, with the nearest possible times, if it is in a gap, before the oldest backup, or after `completeAt`.
     public func point(at time: Int64) throws(ArchiveError) -> RestorePoint {
         guard let timeline = catalog.timelines.last(where: { $0.times?.contains(time) == true })
         else { return try point(outsideTimelines: time) }
@@ -20,9 +20,15 @@ extension ArchiveReader {
     }
 
     private func point(outsideTimelines time: Int64) throws(ArchiveError) -> RestorePoint {
-        // An idle cluster takes no cuts.
-        if let newest = catalog.timelines.last?.newest, newest.time <= time {
-            return try point(named: "latest")
+        if catalog.timelines.last?.newest != nil, let latest = catalog.latest,
+            latest.cut.time <= time
+        {
+            // Only the heartbeat tells an idle cluster from an archiver that has stopped.
+            let end = try completeAt() ?? latest.cut.time
+            guard time > end else { return latest }
+            throw .refused(
+                "the archive may lack writes before \(UTCTime.text(milliseconds: time)): it is known to be complete only until \(UTCTime.text(milliseconds: end)). Restore that time to get all that it has"
+            )
         }
         throw .refused(
             "the archive cannot restore \(UTCTime.text(milliseconds: time)): \(alternatives(to: time))"
@@ -31,7 +37,14 @@ extension ArchiveReader {
 
     /// The cut of a `NamedPoint`, or the last one for `latest`.
     public func point(named name: String) throws(ArchiveError) -> RestorePoint {
-        guard let latest = catalog.latest else { throw .refused("the archive has no backup yet") }
+        guard let latest = catalog.latest else {
+            throw manifestLoss.map { .damaged($0) } ?? .refused("the archive has no backup yet")
+        }
+        if name == "latest", let manifestLoss {
+            throw .damaged(
+                "\(manifestLoss). The last time that can be restored without it is \(UTCTime.text(milliseconds: latest.cut.time))"
+            )
+        }
         if name == "latest" { return latest }
         for timeline in catalog.timelines {
             guard let point = timeline.points.first(where: { $0.name == name }) else { continue }

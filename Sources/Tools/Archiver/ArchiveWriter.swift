@@ -14,11 +14,20 @@ final class ArchiveWriter: Sendable {
         var archive: ArchiveReader
         /// Objects that a future manifest may name.
         var uploads: Set<String> = []
+        var damage: DamageList
+        /// A verification has found damage that it cannot pin on one object.
+        var wantsBackup = false
+        /// History would expire if a newer backup had been verified.
+        var wantsVerification = false
+        /// When a shorter retention will apply, in milliseconds since 1970; 0 if none is pending.
+        var retentionFallsAt: Int64 = 0
         fileprivate var failure: ArchiveError?
     }
 
     /// The number of its first manifest.
     let claim: UInt64
+    /// Whether the archive had nothing to restore when it was claimed.
+    let wasEmpty: Bool
     private let state: Mutex<State>
 
     /// Takes the archive over from any other writer.
@@ -27,9 +36,10 @@ final class ArchiveWriter: Sendable {
     ///   - mayCreate: whether to begin an archive if the storage has none.
     ///   - systemIndex: how far the cluster's system group has come.
     ///   - admit: throws if another cluster is writing the archive. Otherwise it returns the new owner, if one is to be recorded.
-    init(
+    convenience init(
         _ store: any ObjectStore, of map: ClusterMap, keys: [[UInt8]], mayCreate: Bool,
-        systemIndex: LogIndex = .max, admit: (ArchiveObjects) throws -> ArchiveOwner? = { _ in nil }
+        systemIndex: LogIndex = .max, runtime: any ArchiveRuntime = SystemRuntime(),
+        admit: (ArchiveObjects) throws -> ArchiveOwner? = { _ in nil }
     ) throws {
         if try ArchiveReader.identity(in: store) == nil {
             guard mayCreate else {
@@ -37,17 +47,14 @@ final class ArchiveWriter: Sendable {
                     "the cluster's archive is not at \(store.url) on this node: all nodes must share the storage. To begin a new archive, set archive-url to another place"
                 )
             }
-            try store.probeConditionalCreate()
+            try store.probeConditionalCreate(nonce: runtime.random())
             let identity = ArchiveIdentity(of: map, keys: keys, seed: freshSeed())
-            _ = try store.create(ArchiveFolder.identity, identity.encoded)
+            if try store.create(ArchiveFolder.identity, identity.encoded) {
+                try store.put(ArchiveFolder.identityCopy, identity.encoded)
+            }
         }
-        var archive = try ArchiveReader(store, keys: keys)
+        let archive = try ArchiveReader(store, keys: keys, salvages: true, runtime: runtime)
         try archive.identity.check(owner: map)
-        guard archive.identity.isEncrypted || keys.isEmpty else {
-            throw ArchiveError.refused(
-                "the archive is not encrypted, but this node has a key; set archive-url to an empty place"
-            )
-        }
         // An archive that has ended is not even probed.
         _ = try archive.catalog.applying(.claim)
         let owner = try admit(archive.objects)
@@ -58,13 +65,25 @@ final class ArchiveWriter: Sendable {
         }
         // First, so that a writer that is fenced finds out by whom.
         if let owner { try archive.objects.write(owner) }
+        try self.init(claiming: archive)
+    }
+
+    /// The same without any check of who may write. The archive's store must be writable.
+    init(claiming opened: ArchiveReader) throws {
+        var (archive, damage) = (opened, try opened.knownDamage())
+        if archive.manifestLoss != nil {
+            // Before the claim, after which nothing else would show the loss.
+            damage.found[ArchiveFolder.manifests.name(archive.link.number)] = 0
+            try archive.objects.write(damage.encoded, as: ArchiveFolder.damage)
+        }
         try Self.claim(&archive)
         claim = archive.link.number
-        state = Mutex(State(archive: archive))
+        wasEmpty = archive.catalog.latest == nil
+        state = Mutex(State(archive: archive, damage: damage))
     }
 
     private static func claim(_ archive: inout ArchiveReader) throws {
-        try archive.objects.store.probeConditionalCreate()
+        try archive.objects.store.probeConditionalCreate(nonce: archive.objects.runtime.random())
         if archive.link.number == 0 { try archive.objects.writeHead(0) }
         for _ in 0..<ArchiveReader.racesMax {
             do { return try archive.commit(.claim) } catch {
@@ -93,10 +112,11 @@ final class ArchiveWriter: Sendable {
     /// Stores a new object, and returns its name. It is safe from garbage collection until `release`.
     func upload(_ contents: [UInt8], to folder: ArchiveFolder) throws -> String {
         let objects = try current.archive.objects
-        let name = folder.name(claim, random: .random(in: 0 ... .max))
+        let name = folder.name(claim, random: objects.runtime.random())
         state.withLock { _ = $0.uploads.insert(name) }
         do {
-            try retrying { () throws(ArchiveError) in try objects.write(contents, as: name) }
+            try objects.retrying { () throws(ArchiveError) in try objects.write(contents, as: name)
+            }
         } catch {
             release([name])
             throw error
@@ -107,10 +127,32 @@ final class ArchiveWriter: Sendable {
     /// Ends uploads, whether they were committed or not.
     func release(_ names: [String]) { state.withLock { $0.uploads.subtract(names) } }
 
+    /// Changes what the tasks tell each other, such as `State.damage`.
+    func note(_ body: (inout State) -> Void) { state.withLock { body(&$0) } }
+
+    /// Records that a chunk or a part of a base is damaged or missing.
+    func note(damaged name: String) {
+        note {
+            $0.damage.found[name] =
+                $0.damage.found[name] ?? $0.archive.catalog.latest?.cut.time ?? 0
+        }
+    }
+
     func commit(_ change: CatalogChange) throws {
+        try write { (archive) throws(ArchiveError) in try archive.commit(change) }
+    }
+
+    /// Commits the whole catalog, after a change that has no `CatalogChange`, or none.
+    func commitCheckpoint(_ change: (Catalog) throws(ArchiveError) -> Catalog = { $0 }) throws {
+        try write { (archive) throws(ArchiveError) in
+            try archive.commit(change(archive.catalog), by: nil)
+        }
+    }
+
+    private func write(_ commit: (inout ArchiveReader) throws(ArchiveError) -> Void) throws {
         let failure: ArchiveError? = state.withLock { state in
             if let failure = state.failure { return failure }
-            do throws(ArchiveError) { try state.archive.commit(change) } catch {
+            do throws(ArchiveError) { try commit(&state.archive) } catch {
                 if case .refused = error { return error }
                 state.failure = error
             }
@@ -125,15 +167,4 @@ final class ArchiveWriter: Sendable {
         defer { release([name]) }
         try commit(change(chunk.summary(name: name, level: level)))
     }
-}
-
-/// Tries a write up to three times while the storage fails, since giving up discards a base that may have taken hours.
-func retrying(_ write: () throws(ArchiveError) -> Void) throws(ArchiveError) {
-    for _ in 0..<2 {
-        do { return try write() } catch {
-            guard case .storage = error else { throw error }
-            usleep(100_000)
-        }
-    }
-    try write()
 }

@@ -2,6 +2,7 @@ import Administration
 public import ArchiveFormat
 import Bytes
 import Cluster
+internal import DataFiles
 import Glibc
 public import NodeCore
 import PeerProtocol
@@ -16,15 +17,6 @@ public import ToolSupport
 /// After an error, the same call may be made again.
 public final class ClusterFeed {
     public typealias Progress = ArchiveProgress
-
-    struct State {
-        let map: ClusterMap
-        let skipList: [CommandPosition]
-        /// The last entry of the system group that the member has applied.
-        let systemIndex: UInt64
-        /// Whether the member has heard, since its start, of a restorable cut at the present `archive-url`.
-        let hadProgress: Bool
-    }
 
     enum Entries {
         /// Committed entries for `EntryRecords`, at most 256 KB; empty if there are none yet.
@@ -51,16 +43,20 @@ public final class ClusterFeed {
 
     public init(_ member: Member) { self.member = member }
 
-    func state() throws -> State {
+    public func facts() throws -> ClusterFacts {
         let parts = try call(words("STATE"), on: try connect().node).elements
-        guard parts.count == 4, let map = parts[0].bytes, let skipped = parts[1].bytes else {
+        guard parts.count >= 4, let map = parts[0].bytes, let skipped = parts[1].bytes else {
             throw Self.malformed
         }
         var reader = ByteReader(skipped.span)
         let skipList = try CommandPosition.readList(from: &reader)
-        return State(
+        // A node of version 0.1 sends no more than four parts.
+        let dates = parts.dropFirst(4).map { Int64($0.integer) }
+        return ClusterFacts(
             map: try ClusterMap(decoding: map.span), skipList: skipList,
-            systemIndex: UInt64(clamping: parts[2].integer), hadProgress: parts[3].integer == 1)
+            systemIndex: UInt64(clamping: parts[2].integer), hasArchive: parts[3].integer == 1,
+            date: dates.first ?? SystemClock.reading().wall,
+            backupRequest: dates.dropFirst().first ?? 0)
     }
 
     func entries(of group: UInt32, from first: UInt64, through last: UInt64 = .max) throws
@@ -108,15 +104,11 @@ public final class ClusterFeed {
     }
 
     public func isArchived(_ groups: [GroupID], at url: String) throws -> Bool {
-        let map = try state().map
+        let map = try facts().map
         var confirming: Set<UInt16> = []
         for node in map.members.map(\.id) {
-            let reply = try send(words("SKEIN.ASK", "\(node)", "SKEIN.STATUS"))
-            guard let inner = reply.elements.last, let status = try? NodeReply(inner) else {
-                continue
-            }
-            let lines = status.elements.map { ReplyFields($0) }
-            guard let archive = lines.first(where: { $0.integer("last_cut_time") > 0 }) else {
+            guard let archive = try archiveStatus(of: node), archive.integer("last_cut_time") > 0
+            else {
                 continue
             }
             guard archive["url"] == url, archive["lag_ms"] == "0" else { return false }
@@ -126,6 +118,24 @@ public final class ClusterFeed {
             let holders = Self.holders(of: group.raw, in: map)
             return 2 * confirming.intersection(holders).count > holders.count
         }
+    }
+
+    public func keyFingerprints() throws -> [String: [String]?] {
+        var found: [String: [String]?] = [:]
+        for node in try facts().map.members where !node.isWitness {
+            let keys = try archiveStatus(of: node.id)?.fields["keys"]
+            found.updateValue(keys?.split(separator: ",").map(String.init), forKey: node.name)
+        }
+        return found
+    }
+
+    /// The line `archive` of a node's SKEIN.STATUS; nil if it does not reply, or has no archive.
+    private func archiveStatus(of node: UInt16) throws -> ReplyFields? {
+        let reply = try send(words("SKEIN.ASK", "\(node)", "SKEIN.STATUS"))
+        guard let inner = reply.elements.last, let status = try? NodeReply(inner) else {
+            return nil
+        }
+        return status.elements.lazy.map { ReplyFields($0) }.first { $0["kind"] == "archive" }
     }
 
     // MARK: Choosing a node
@@ -152,7 +162,7 @@ public final class ClusterFeed {
     {
         if let node = sources[group], let value = try? ask(node) { return value }
         sources[group] = nil
-        let (map, own) = (try state().map, try connect().node)
+        let (map, own) = (try facts().map, try connect().node)
         sources = sources.filter { !map.isDropped($0.key) }
         guard !map.isDropped(group) else { return nil }
         let holders = Self.holders(of: group, in: map)
@@ -225,12 +235,6 @@ public final class ClusterFeed {
 }
 
 extension ClusterFeed: ArchivedCluster {
-    public func facts() throws -> ClusterFacts {
-        let state = try state()
-        return ClusterFacts(
-            map: state.map, skipList: state.skipList, systemIndex: state.systemIndex,
-            hasArchive: state.hadProgress)
-    }
 
     public func entries(_ request: ChunkBuilder.Request) throws -> (
         records: [UInt8], precedingTerm: Term

@@ -8,7 +8,7 @@ struct GarbageCollector {
     /// A reader needs manifests only while it opens the archive.
     private static let manifestGraceMilliseconds: Int64 = 60_000
 
-    let graceMilliseconds: Int64
+    var graceMilliseconds: Int64
     /// When each object was first seen as garbage.
     private var garbage: [String: Int64] = [:]
 
@@ -25,8 +25,11 @@ struct GarbageCollector {
         // The storage may have been replaced, or reset to an earlier state.
         guard try objects.manifest(link.number).link == link else { throw ArchiveError.superseded }
         let needed = state.uploads.union(state.archive.catalog.objects)
-        let unneeded = listed.filter { $0.number <= writer.claim && !needed.contains($0.name) }
-        let replaced = manifests.filter { $0.number < link.checkpoint }
+        let lost = state.damage.lastLostManifest
+        let unneeded = listed.filter {
+            $0.number > lost && $0.number <= writer.claim && !needed.contains($0.name)
+        }
+        let replaced = manifests.filter { $0.number > lost && $0.number < link.checkpoint }
         let known = garbage
         garbage = [:]
         for (name, _) in unneeded + replaced { garbage[name] = known[name] ?? now }

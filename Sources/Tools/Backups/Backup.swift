@@ -89,14 +89,24 @@ public struct Backup: ParsableCommand {
             -> (path: String, BackupManifest)
         {
             do {
+                try refuseLoadingStandby(member)
                 var download = try BackupDownload(through: member, into: writer)
                 try download.run()
+                try refuseLoadingStandby(member)
                 let manifest = try writer.finish(from: download.source)
                 return (try folder.publish(writer), manifest)
             } catch {
                 folder.discard(writer)
                 throw error
             }
+        }
+
+        private static func refuseLoadingStandby(_ member: Member) throws {
+            // The download may succeed without this node.
+            guard (try? member.connect().info("standby"))?["standby_state"] == "loading" else {
+                return
+            }
+            throw ConnectionError("the standby is still loading, so keys may be missing")
         }
     }
 

@@ -11,15 +11,21 @@ internal import Snapshot
 /// and a node refuses to start on it: the node would take the directory for an empty one and found
 /// an empty cluster. Running an interrupted restore again starts it over.
 public struct DirectoryRestoration {
+    /// Follows "the backup" or "the archive".
+    public static let unencryptedRefusal =
+        "is not encrypted, although there is a key, so anybody with access to it may have written it. If that is intended, add --allow-unencrypted"
+
     public let manifest: BackupManifest
 
     /// Verifies the whole backup, then restores it.
     ///
     /// - Parameters:
     ///   - backupKeys: for an encrypted backup; nil for those of the node's `encryption-key-file`.
+    ///   - allowsUnencrypted: whether to accept a backup that these keys do not authenticate.
     ///   - groups: among how many groups to divide the keys (`BackupDivision`); nil keeps the backup's groups.
     public init(
         _ backup: String, to target: RestoreTarget, backupKeys: KeyFile? = nil,
+        allowsUnencrypted: Bool = false,
         groups: Int? = nil,
         progress: BackupCheck.Progress? = nil
     ) throws {
@@ -28,6 +34,9 @@ public struct DirectoryRestoration {
         guard let manifest = check.manifest, let map = check.map, let source = check.directory
         else {
             invariantFailed("a backup without a problem and without a manifest")
+        }
+        guard source.key != nil || backupKeys ?? target.keys == nil || allowsUnencrypted else {
+            throw BackupProblem.failed("the backup \(Self.unencryptedRefusal)")
         }
         self.manifest = manifest
         let division = try groups.map {

@@ -63,7 +63,7 @@ public struct RestoreTarget {
 
     /// The keys with which the node would encrypt an archive.
     public var archiveKeys: KeyFile? {
-        get throws { try KeyFile(named: configuration.archive.keyFile) ?? keys }
+        get throws { try KeyFile(named: configuration.archiveKeyFile) }
     }
 
     /// Fills the node's directory as `DirectoryRestoration` does, but from states in memory.

@@ -20,7 +20,7 @@ struct Recover: ParsableCommand {
 
             With more nodes than replication-factor, no directory has all groups. Then name all that are \
             left, and a new one with --into. It gets the newest copy of each group; the others stay as \
-            they are.
+            they are. If all copies of some groups are lost, --without-lost-slots saves the other groups.
 
             With --skip-command the cluster keeps its nodes. Stop the client that sends the command, and all \
             nodes. Run this on the directory of every node, first without --force to see the command. Then \
@@ -42,6 +42,9 @@ struct Recover: ParsableCommand {
     @Option(help: "An empty or new directory for the new cluster's node.", transform: localPath)
     var into: String?
 
+    @Flag(help: "With --into: the slots of groups that no directory holds begin without keys.")
+    var withoutLostSlots = false
+
     @Flag(help: "Do it.")
     var force = false
 
@@ -59,6 +62,9 @@ struct Recover: ParsableCommand {
             throw ValidationError(
                 "--skip-command takes one directory, and neither --into nor --node-name")
         }
+        guard !withoutLostSlots || into != nil else {
+            throw ValidationError("--without-lost-slots needs --into DIR")
+        }
         guard directories.count == 1 || into != nil else {
             throw ValidationError("Several directories need a new one to go into: --into DIR")
         }
@@ -70,7 +76,8 @@ struct Recover: ParsableCommand {
             recovery =
                 try into.map {
                     try DirectoryRecovery(
-                        merging: directories, into: $0, nodeName: nodeName, keys: encryption.keys)
+                        merging: directories, into: $0, nodeName: nodeName,
+                        acceptsLoss: withoutLostSlots, keys: encryption.keys)
                 }
                 ?? skipCommand.map {
                     try DirectoryRecovery(directories[0], skipping: $0, keys: encryption.keys)

@@ -71,15 +71,38 @@ struct Secret: ParsableCommand {
 
     struct Retire: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Removes all keys but the one in use.")
+            abstract: "Removes all keys but the one in use.",
+            discussion: """
+                Refuses if a node's data directory or archive cannot be opened with the remaining key. It checks the nodes that \
+                name the file: those that run on this machine, and those with a .conf file beside it or in /etc/skein. \
+                Keep a copy of the old keys for as long as full backups need them.
+                """)
 
         @Argument(transform: localPath) var file: String
 
+        @Option(help: "Also check the node with this configuration file.", transform: localPath)
+        var config: [String] = []
+
+        @Flag(help: "Check nothing.")
+        var force = false
+
+        @OptionGroup(title: "Login, to ask a running node for its archive") var login: Login
         @OptionGroup var output: Output
 
         func run() throws {
             var keys = try KeyFile(reading: file)
+            let hasOthers = keys.keys.count > 1
             keys.retire()
+            if hasOthers, !force {
+                let users = try KeyUser.all(of: file, configurations: config)
+                if users.isEmpty {
+                    complain("note: no node on this machine names \(file), so nothing was checked")
+                }
+                do { for user in users { try user.check(remaining: keys, login) } } catch {
+                    throw Output.failure(
+                        "no key was removed: \(error). --force removes them anyway")
+                }
+            }
             try save(keys, to: file)
         }
     }

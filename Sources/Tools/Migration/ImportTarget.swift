@@ -165,7 +165,8 @@ public final class ImportTarget {
                     "this import has ended: it was given up, or another importer has taken over")
         }
         let remedy =
-            text.contains("OOM ") ? " Give the nodes more memory, and run the import again." : ""
+            text.contains("OOM ")
+            ? " Give the nodes more memory. An import must then be run again." : ""
         throw Refusal(description: "the cluster refuses \(describe(command())): \(text)\(remedy)")
     }
 

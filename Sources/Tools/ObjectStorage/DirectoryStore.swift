@@ -149,6 +149,10 @@ final class DirectoryStore: ObjectStore {
         // Messages leave out the random name, so that a lasting fault always reads the same.
         guard file >= 0 else { throw ObjectStoreError(errno, "write to", incoming) }
         defer { close(file) }
+        // After a command under sudo, the directory's owner must still be able to read everything.
+        if geteuid() == 0, let owner = try status(of: incoming), owner.st_uid != 0 {
+            fchown(file, owner.st_uid, owner.st_gid)
+        }
         try Descriptor(number: file, name: incoming).write(bytes)
         guard fsync(file) == 0 else { throw ObjectStoreError(errno, "sync a file in", incoming) }
     }

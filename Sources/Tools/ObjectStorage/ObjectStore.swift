@@ -33,8 +33,12 @@ extension ObjectStore {
     }
 
     /// Throws unless `create` works. Some S3 servers silently ignore its condition, so that two writers would both win.
-    public func probeConditionalCreate() throws(ObjectStoreError) {
-        let name = "probes/" + ObjectName.random()
+    ///
+    /// - Parameter nonce: random.
+    public func probeConditionalCreate(nonce: UInt64 = .random(in: 0 ... .max))
+        throws(ObjectStoreError)
+    {
+        let name = "probes/" + String(nonce, radix: 16)
         defer { try? delete(name) }
         guard try create(name, [1]), try !create(name, [2]), try get(name) == [1] else {
             throw ObjectStoreError(

@@ -22,6 +22,11 @@ public final class ClusterReplay {
     /// With larger states the replay is refused. Checked after each piece of a base, and each run of entries.
     public var memoryBytesMax = Int.max
 
+    /// Whether `load` replaces a damaged base by an older one and the log since then.
+    public var fallsBack = true
+    /// The damage that it has worked around in that way.
+    public private(set) var avoidedDamage: [String] = []
+
     private var timeline: Timeline
     private let tier: ColdTier?
     private var states: [GroupID: OfflineState] = [:]
@@ -40,19 +45,15 @@ public final class ClusterReplay {
 
     /// Builds the states at these positions from the nearest bases. Call this once, and first.
     public func load(_ positions: [SnapshotID], from source: any ReplaySource) throws {
+        invariant(states.isEmpty, "a replay is loaded twice")
         guard Hello.versions.contains(timeline.map.clusterVersion) else {
             throw ArchiveError.refused(
                 "the archive is of cluster version \(timeline.map.clusterVersion), which this program does not know"
             )
         }
-        guard let plan = timeline.plan(reaching: positions) else {
-            throw ArchiveError.refused("the archive has no base from which to reach \(positions)")
-        }
-        for step in plan.steps {
-            targets[step.group.id] = step.through
-            if let base = step.base { try load(base, of: step.group, from: source) }
-        }
-        try source.read(plan.chunks) { try apply($0) }
+        var loaded: ReplayPlan?
+        while loaded == nil { loaded = try loadBases(reaching: positions, from: source) }
+        try source.read(loaded?.chunks ?? []) { try apply($0) }
         try arrive(at: positions)
     }
 
@@ -143,6 +144,32 @@ public final class ClusterReplay {
     }
 
     // MARK: Bases
+
+    /// Returns the plan whose bases it has loaded; nil if it has removed a damaged base from the timeline, and must be repeated.
+    private func loadBases(reaching positions: [SnapshotID], from source: any ReplaySource) throws
+        -> ReplayPlan?
+    {
+        guard let plan = timeline.plan(reaching: positions) else {
+            throw avoidedDamage.first.map(ArchiveError.damaged)
+                ?? .refused("the archive has no base from which to reach \(positions)")
+        }
+        for step in plan.steps {
+            let id = step.group.id
+            targets[id] = step.through
+            // A parent needs an older base if its child must be split off again.
+            if states[id]?.applied.index != step.base?.id.index { states[id] = nil }
+            guard let base = step.base, states[id] == nil else { continue }
+            do { try load(base, of: step.group, from: source) } catch ArchiveError.damaged(
+                let problem) where fallsBack
+            {
+                avoidedDamage.append(problem)
+                states[id] = nil
+                timeline = timeline.without(base: base.id)
+                return nil
+            }
+        }
+        return plan
+    }
 
     private func load(_ base: ArchivedBase, of group: ArchivedGroup, from source: any ReplaySource)
         throws

@@ -49,10 +49,16 @@ public struct ReplayCheck {
         }
     }
 
+    /// The same for nothing but what one point needs.
+    public mutating func check(_ point: RestorePoint) throws {
+        do {
+            for position in point.cut.positions { _ = try replay(to: position, in: point.timeline) }
+        } catch ArchiveError.damaged(let problem) { problems.append(problem) }
+    }
+
     private mutating func compare(base: SnapshotID, in timeline: Timeline) throws {
         let stored = try hash(at: base, in: timeline)
-        var without = timeline
-        for at in without.groups.indices { without.groups[at].bases.removeAll { $0.id == base } }
+        let without = timeline.without(base: base)
         guard without.plan(reaching: [base]) != nil else { return }
         let replayed = try hash(at: base, in: without)
         comparedCount += 1
@@ -69,6 +75,7 @@ public struct ReplayCheck {
     private func replay(to position: SnapshotID, in timeline: Timeline) throws -> OfflineState {
         let replay = ClusterReplay(timeline)
         replay.memoryBytesMax = memoryBytesMax
+        replay.fallsBack = false
         try replay.load([position], from: source)
         return replay.groups[0]
     }

@@ -5,6 +5,7 @@ import Bytes
 internal import DataFiles
 import Dispatch
 import Glibc
+internal import Raft
 import Recovery
 import Replay
 import Replication
@@ -20,14 +21,33 @@ struct ArchivePoint {
     private let reader: ArchiveReader
     private let point: RestorePoint
 
+    /// An archiver confirms a time within this long, whether the cluster writes or not.
+    private static let confirmationMilliseconds: Int64 = 8000
+    /// With the default `archive-interval`, a write is in a cut within this long.
+    private static let usualCutMilliseconds: Int64 = 1500
+
     /// - Parameter text: a time, or the name of a point.
-    init(_ text: String, in reader: ArchiveReader) throws {
-        self.reader = reader
+    init(_ text: String, in opened: ArchiveReader) throws {
+        var reader = opened
         if let time = Self.milliseconds(text) {
-            point = try reader.point(at: time)
-            let present = max(now(CLOCK_REALTIME), point.timeline.newest?.time ?? 0)
+            let present = max(
+                now(CLOCK_REALTIME), try reader.completeAt() ?? 0,
+                reader.catalog.timelines.compactMap(\.newest?.time).max() ?? 0)
             guard time - present <= Self.clockSkewMilliseconds else {
                 throw ArchiveError.refused("\(text) is in the future; Z stands for UTC")
+            }
+            let deadline = min(time, now(CLOCK_REALTIME)) + Self.confirmationMilliseconds
+            while try reader.completeAt() ?? .max < time, now(CLOCK_REALTIME) < deadline {
+                usleep(200_000)
+                try reader.refresh()
+            }
+            point = try reader.point(at: time)
+            do {
+                try Self.checkCuts(from: point, until: time, in: reader)
+            } catch ArchiveError.damaged(let problem) {
+                throw ArchiveError.damaged(
+                    "\(problem). The last time before that is \(UTCTime.text(milliseconds: point.cut.time))"
+                )
             }
         } else if text.first?.isNumber == true {
             throw ArchiveError.refused(
@@ -35,6 +55,43 @@ struct ArchivePoint {
             )
         } else {
             point = try reader.point(named: text)
+        }
+        self.reader = reader
+    }
+
+    /// Throws if groups accepted writes long before `time` that the point lacks, and warns if that was shortly before.
+    /// No cut succeeds while one group is unavailable.
+    private static func checkCuts(
+        from point: RestorePoint, until time: Int64, in reader: ArchiveReader
+    ) throws {
+        let limit = time - usualCutMilliseconds
+        guard point.cut.time < limit else { return }
+        var unseen = Dictionary(point.cut.positions.dropFirst().map { ($0.group, $0.index) }) { $1 }
+        var lacksWrites = false
+        for summary in point.timeline.chunks {
+            for run in summary.runs.contains(where: { $0.last > unseen[$0.group] ?? .max })
+                ? try reader.chunk(summary).runs : []
+            {
+                let records = run.records
+                var entries = EntryRecords(records.span)
+                while let last = unseen[run.group], let entry = try entries.next() {
+                    guard entry.index > last, let date = OfflineState.date(of: entry) else {
+                        continue
+                    }
+                    unseen[run.group] = nil
+                    lacksWrites = lacksWrites || date < limit
+                    guard date < time - confirmationMilliseconds else { continue }
+                    throw ArchiveError.refused(
+                        "the archive has no consistent state for \(UTCTime.text(milliseconds: time)), because a part of the cluster was unavailable, or no cut was due. The last one before is \(UTCTime.text(milliseconds: point.cut.time))"
+                    )
+                }
+            }
+            if summary.times?.upperBound ?? 0 > time { break }
+        }
+        if lacksWrites {
+            complain(
+                "warning: the writes after \(UTCTime.text(milliseconds: point.cut.time)) are missing, because the next cut is later than the chosen time"
+            )
         }
     }
 
@@ -71,6 +128,9 @@ struct ArchivePoint {
                 progress(done, total)
             }
             try replay.load(point.cut.positions, from: source)
+        }
+        for problem in replay.avoidedDamage {
+            complain("warning: \(problem); an older base and the log took its place")
         }
         replay.resolveTransactions()
         // The process ends soon, which is much faster than freeing each key. A tier must be closed, though.

@@ -7,6 +7,7 @@ internal import Migration
 internal import RDB
 import Replay
 import Replication
+internal import Slots
 import Store
 internal import ToolSupport
 
@@ -21,6 +22,11 @@ final class KeyRestoration {
 
         @Option(help: "Only the keys of this database, instead of all.")
         var db: Int?
+
+        @Option(
+            help: "Only the keys of these hash slots, as in 0-4095,8192-9000.",
+            transform: Self.ranges)
+        var slots: [ClosedRange<UInt16>]?
 
         @Flag(help: "Overwrite keys that exist; by default they are kept.")
         var replace = false
@@ -37,14 +43,30 @@ final class KeyRestoration {
             guard (keys == nil) == (into == nil) else {
                 throw ValidationError("--keys and --into go together.")
             }
-            guard keys != nil || !(replace || withExpired || dryRun || db != nil) else {
-                throw ValidationError("--db, --replace, --with-expired and --dry-run need --keys.")
+            guard keys != nil || !(replace || withExpired || dryRun || db != nil || slots != nil)
+            else {
+                throw ValidationError(
+                    "--db, --slots, --replace, --with-expired and --dry-run need --keys.")
             }
             guard (0..<Keyspace.databaseCount).contains(db ?? 0) else {
                 throw ValidationError("--db must be from 0 to \(Keyspace.databaseCount - 1).")
             }
             guard into == nil || (try? member) != nil else {
                 throw ValidationError("--into takes HOST or HOST:PORT.")
+            }
+        }
+
+        private static func ranges(_ text: String) throws -> [ClosedRange<UInt16>] {
+            try text.split(separator: ",", omittingEmptySubsequences: false).map { range in
+                let ends = range.split(
+                    separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
+                guard let first = UInt16(ends[0]), let last = UInt16(ends[ends.count - 1]),
+                    first <= last, last < HashSlot.count
+                else {
+                    throw ValidationError(
+                        "expected ranges FIRST-LAST of slots from 0 to \(HashSlot.count - 1)")
+                }
+                return first...last
             }
         }
 
@@ -84,7 +106,7 @@ final class KeyRestoration {
         keyCount = replay.dataGroups.reduce(0) { $0 + $1.keyCount }
         for database in 0..<Keyspace.databaseCount where database == options.db ?? database {
             for group in replay.dataGroups {
-                try group.withContext { try restore(database, of: $0.keyspace) }
+                try group.withContext { try restore(database, of: $0) }
             }
         }
         try writer.flush()
@@ -97,14 +119,14 @@ final class KeyRestoration {
         }
     }
 
-    private func restore(_ database: Int, of keyspace: borrowing Keyspace) throws {
+    private func restore(_ database: Int, of context: borrowing CommandContext) throws {
         var failure: (any Error)?
-        keyspace.visitKeys(database) { handle in
+        context.keyspace.visitKeys(database) { handle in
             do {
-                if try matches(keyspace.key(of: handle)), !keyspace.isDead(handle) {
-                    let key = DumpedKey(handle, in: keyspace)
-                    let mayBeEmpty = keyspace.kind(of: handle) == .hash && keyspace.isMortal(handle)
-                    if try !mayBeEmpty || Self.hasLiveFields(key) { try add(key, in: database) }
+                if try matches(context.keyspace.key(of: handle)),
+                    Self.isAlive(handle, in: context.keyspace)
+                {
+                    try add(handle, in: database, of: context)
                 }
             } catch { failure = error }
             return failure == nil
@@ -113,9 +135,10 @@ final class KeyRestoration {
     }
 
     /// Restoring a hash whose fields have all expired would only delete the key that it replaces.
-    private static func hasLiveFields(_ key: DumpedKey) throws -> Bool {
-        let payload = key.payload
-        return try DumpedValue(payload: payload.span).digest(at: now(CLOCK_REALTIME)) != nil
+    private static func isAlive(_ handle: KeyHandle, in keyspace: borrowing Keyspace) -> Bool {
+        guard !keyspace.isDead(handle) else { return false }
+        return !keyspace.hasFieldExpiries(handle)
+            || keyspace.contentDigest(handle, at: now(CLOCK_REALTIME)) != nil
     }
 
     private func matches(_ name: Span<UInt8>) throws -> Bool {
@@ -123,6 +146,8 @@ final class KeyRestoration {
         if visitedCount % 256 == 0, !options.dryRun {
             progress.show(visitedCount, of: keyCount, "writing, \(matchedCount) keys")
         }
+        let slot = HashSlot.of(key: name).raw
+        guard options.slots?.contains(where: { $0 ~= slot }) ?? true else { return false }
         let isMatch = pattern?.matches(name) ?? true
         guard pattern?.isGivenUp != true else {
             throw ConnectionError("the pattern takes too much work to match; use fewer '*'")
@@ -130,15 +155,17 @@ final class KeyRestoration {
         return isMatch
     }
 
-    private func add(_ key: DumpedKey, in database: Int) throws {
+    private func add(_ handle: KeyHandle, in database: Int, of context: borrowing CommandContext)
+        throws
+    {
+        var key = DumpedKey(handle, in: context.keyspace)
         guard database > 0 || key.name != ImportState.key else { return }
         matchedCount += 1
-        var key = key
         if let expiry = key.expiry, expiry <= now(CLOCK_REALTIME) {
             guard options.withExpired else { return expiredCount += 1 }
             key.expiry = nil
         }
-        try writer.add(key, in: database)
+        try writer.add(key, in: database, of: context)
     }
 
     /// - Parameter time: of the cut, in milliseconds since 1970.

@@ -1,7 +1,9 @@
+internal import Commands
 internal import Migration
 internal import RDB
 import RESP
 internal import Slots
+internal import Store
 internal import ToolSupport
 
 /// Writes keys to a cluster that serves other clients meanwhile.
@@ -29,11 +31,12 @@ final class KeyWriter {
         self.isDryRun = isDryRun
     }
 
-    func add(_ key: DumpedKey, in database: Int) throws {
+    /// - Parameter context: has the key.
+    func add(_ key: DumpedKey, in database: Int, of context: borrowing CommandContext) throws {
         if database != self.database || bytes >= Self.batchBytes { try flush() }
         self.database = database
-        guard isDryRun || key.payload.count <= Loader.wholeBytesMax else {
-            return count(isRestored: try writeLarge(key))
+        guard isDryRun || (1...Loader.wholeBytesMax).contains(key.payload.count) else {
+            return count(isRestored: try writeLarge(key, of: context))
         }
         batch.append(key)
         bytes += key.name.count + key.payload.count + 128
@@ -90,32 +93,55 @@ final class KeyWriter {
     }
 
     /// Builds the value in pieces under a temporary name, and renames it. False if the key exists and is kept.
-    private func writeLarge(_ key: DumpedKey) throws -> Bool {
+    private func writeLarge(_ key: DumpedKey, of context: borrowing CommandContext) throws -> Bool {
         guard try !exist([key])[0] || replaces else { return false }
-        let (payload, name) = (key.payload, Self.temporaryName(beside: key.name))
-        defer { _ = try? target.perform([words("UNLINK") + [name]], in: database) }
-        try Loader.build(
-            try DumpedValue(payload: payload.span), at: KeyName(database: database, name: name),
-            expiry: key.expiry, in: target)
+        let (name, partial) = (
+            Self.temporaryName(beside: key.name), Self.temporaryName(beside: key.name)
+        )
+        let source = key.name
+        let digest = context.keyspace.locate(source.span, in: database).flatMap {
+            context.keyspace.contentDigest($0, at: Self.digestTime)
+        }
+        let changed = ImportTarget.Refusal(
+            description:
+                "the key \(quoted(key: key.name)) expired, or was evicted or changed, while it was restored"
+        )
+        defer { _ = try? target.perform([words("UNLINK") + [name, partial]], in: database) }
+        try target.retrying { node in
+            try node.call(["SELECT", "\(database)"])
+            let pipeline = TransferPipeline(
+                to: node, KeyTransfer(sendsImages: false, keepsExpiries: key.expiry != nil))
+            var position: KeyTransfer.Position?
+            do {
+                while !pipeline.commands.add(
+                    key.name, in: database, of: context, temporary: partial, as: name,
+                    position: &position)
+                {
+                    try pipeline.sendIfFull()
+                }
+                try pipeline.finish()
+            } catch {
+                target.abandonConnection()
+                throw error
+            }
+        }
+        // A value that was evicted while it was half built would have only the later pieces.
+        guard try self.digest(of: name) == digest else { throw changed }
         let rename = words(replaces ? "RENAME" : "RENAMENX") + [name, key.name]
         let reply = try perform([rename], tolerating: "ERR no such key")[0]
         // The temporary key is also gone if only the reply to an earlier attempt was lost.
-        guard try reply.errorText == nil || hasValue(of: key) else {
-            throw ImportTarget.Refusal(
-                description:
-                    "the key \(quoted(key: key.name)) expired, or was evicted or changed, while it was restored"
-            )
+        guard try reply.errorText == nil || self.digest(of: key.name) == digest else {
+            throw changed
         }
         return reply.number != 0
     }
 
-    private func hasValue(of key: DumpedKey) throws -> Bool {
-        // Fields that expire are left out on both sides.
-        let (payload, time) = (key.payload, Int64(1) << 60)
-        let reply = try target.perform(
-            [words("SKEIN.DIGEST") + [key.name] + words("\(time)")], in: database)[0]
-        let expected = try DumpedValue(payload: payload.span).digest(at: time)
-        return reply.number.map { UInt64(bitPattern: $0) } == expected
+    /// Fields that expire are left out on both sides.
+    private static let digestTime = Int64(1) << 60
+
+    private func digest(of name: [UInt8]) throws -> UInt64? {
+        let command = words("SKEIN.DIGEST") + [name] + words("\(Self.digestTime)")
+        return try target.perform([command], in: database)[0].number.map { UInt64(bitPattern: $0) }
     }
 
     /// A random name in the same slot, so that the rename stays within one group. Takes 16,384 attempts on average.

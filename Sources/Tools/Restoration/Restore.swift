@@ -4,6 +4,7 @@ public import ArgumentParser
 internal import Backups
 internal import DataFiles
 import JSONCoding
+internal import ObjectStorage
 import Recovery
 internal import ToolSupport
 
@@ -59,6 +60,12 @@ public struct Restore: ParsableCommand {
     )
     var at: String?
 
+    @Flag(
+        help:
+            "Accept a backup or archive that is not encrypted, although there is a key. Anybody who could write to it may have planted keys and users."
+    )
+    var allowUnencrypted = false
+
     @OptionGroup(title: "Keys into a running cluster") var selection: KeyRestoration.Options
 
     @OptionGroup var output: Output
@@ -110,7 +117,12 @@ public struct Restore: ParsableCommand {
     }
 
     private func open(_ keys: KeyFile?) throws -> ArchivePoint {
-        let reader = try ArchiveReader(url: archive ?? "", keys: keys?.keys ?? [])
+        let store = try ObjectStores.open(archive ?? "", readOnly: true)
+        let isPlain = try ArchiveReader.identity(in: store)?.isEncrypted == false
+        if isPlain, keys != nil, !allowUnencrypted {
+            throw ArchiveError.refused("the archive \(DirectoryRestoration.unencryptedRefusal)")
+        }
+        let reader = try ArchiveReader(store, keys: isPlain ? [] : keys?.keys ?? [], salvages: true)
         let point = try ArchivePoint(at ?? "latest", in: reader)
         say("reading the archive as of \(UTCTime.text(milliseconds: point.time))")
         return point
@@ -121,7 +133,10 @@ public struct Restore: ParsableCommand {
         say("restoring \(backup)")
         let done = try withProgress("restoring") { progress in
             // It reads the backup twice: to check it, and to copy it.
-            try DirectoryRestoration(backup, to: target, backupKeys: keys, groups: groups) {
+            try DirectoryRestoration(
+                backup, to: target, backupKeys: keys, allowsUnencrypted: allowUnencrypted,
+                groups: groups
+            ) {
                 progress($0, 2 * $1)
             }
         }

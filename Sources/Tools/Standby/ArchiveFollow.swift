@@ -28,10 +28,10 @@ public struct ArchiveFollow: ParsableCommand {
     public func run() throws {
         if endWithInput { try exitAtEndOfInput() }
         Self.dieFirstWithoutMemory()
-        let follower = try StandbyFollower(ImportTarget(member, usesOtherNodes: false)) {
-            readOnly in
-            try ArchiveReader(
-                ObjectStores.open(archive, readOnly: readOnly), keys: encryption.keys?.keys ?? [])
+        let follower = try StandbyFollower(
+            ImportTarget(member, usesOtherNodes: false), url: archive, FollowerPulse(member)
+        ) {
+            try encryption.keys?.keys ?? []
         }
         try follower.run()
         // The node would take an earlier exit for a failure. If `standby-of` is back before it looks, it needs a new follower.

@@ -5,8 +5,8 @@ internal import ToolSupport
 
 /// Notices that the primary no longer writes to a standby's archive.
 struct HeartbeatWatch {
-    private static let readMilliseconds: Int64 = 5000
-    /// Two missed heartbeats, and some difference between the clocks.
+    private static let readMilliseconds: Int64 = 1000
+    /// Two missed heartbeats of version 0.1, and some difference between the clocks.
     private static let silenceMillisecondsMax: Int64 = 180_000
 
     /// The last result of `ArchiveReader.completeAt`.

@@ -3,6 +3,7 @@ import Archiver
 import Cluster
 import Commands
 internal import Migration
+internal import PeerProtocol
 internal import RDB
 import RESP
 import Replay
@@ -21,6 +22,8 @@ final class StandbyCopy {
     private let replay: ClusterReplay
     private let keys: StandbyKeys
     private let tenants: StandbyTenants
+    /// The standby's.
+    private var clusterVersion: UInt32 = 0
     /// What was last written.
     private var settingsVersion: UInt64?
     private var libraries: [[UInt8]]?
@@ -60,6 +63,14 @@ final class StandbyCopy {
     /// Writes all that the standby lacks. Users come first, so that no key is there without its protection.
     func write() throws {
         let groups = replay.dataGroups
+        if clusterVersion < Hello.versions.upperBound {
+            clusterVersion =
+                try target.retrying { try $0.info("raft")["raft_cluster_version"] }.flatMap {
+                    UInt32($0)
+                } ?? 0
+            keys.sendsImages = clusterVersion >= KeyTransfer.imagesSince
+            tenants.marksCopies = clusterVersion >= Tenant.completeCopiesSince
+        }
         try write(try replay.map().settings)
         if let first = groups.first { try writeLibraries(of: first) }
         // A flush drops the standby's indexes.

@@ -14,6 +14,7 @@ import Archiver
 import Glibc
 internal import Migration
 import NodeCore
+internal import ObjectStorage
 internal import ToolSupport
 
 /// Keeps a standby up to date with an archive, and promotes it on request.
@@ -24,22 +25,33 @@ final class StandbyFollower {
     /// The pause after a failure doubles up to this, because an attempt may read the whole archive.
     private static let backoffSecondsMax = 32
 
+    /// Between checks that a promotion would succeed.
+    private static let readinessMilliseconds: Int64 = 10_000
+
     private let target: ImportTarget
-    private let openArchive: (_ readOnly: Bool) throws -> ArchiveReader
+    private let url: String
+    private let readKeys: () throws -> [[UInt8]]
+    private let pulse: FollowerPulse
     /// The standby's cluster id, by which a promotion in the archive names it.
     private let identity: [UInt8]
     private var archive: ArchiveReader?
     private var copy: StandbyCopy?
     private var heartbeat = HeartbeatWatch()
+    private var readiness: (problem: String, checkAt: Int64) = ("", 0)
     private var record: StandbyRecord
     private var reported: (record: StandbyRecord, at: Int64)
 
     /// Shuts out all earlier followers.
-    init(_ target: ImportTarget, openArchive: @escaping (_ readOnly: Bool) throws -> ArchiveReader)
+    init(
+        _ target: ImportTarget, url: String, _ pulse: FollowerPulse,
+        readKeys: @escaping () throws -> [[UInt8]]
+    )
         throws
     {
         self.target = target
-        self.openArchive = openArchive
+        self.url = url
+        self.pulse = pulse
+        self.readKeys = readKeys
         try target.begin(with: "SKEIN.STANDBY")
         let status = try NodeReply(try target.perform([words("SKEIN.STATUS")])[0])
         identity = Array(ReplyFields(status.elements.first ?? .null)["cluster"].utf8)
@@ -55,7 +67,7 @@ final class StandbyFollower {
             var pauseMicroseconds = Self.pollMicroseconds
             do {
                 try step()
-                record.error = record.phase == .following ? heartbeat.warning : ""
+                record.error = record.phase == .following ? warning() : ""
                 backoffSeconds = 1
             } catch {
                 (record.error, archive) = ("\(error)", nil)
@@ -81,34 +93,61 @@ final class StandbyFollower {
     }
 
     private func step() throws {
-        let begun = now(CLOCK_REALTIME)
-        var reader = try archive ?? open(readOnly: true)
-        try reader.refresh()
+        var reader: ArchiveReader
+        do {
+            reader =
+                try archive
+                ?? ArchiveReader(store(readOnly: true), keys: readKeys(), salvages: true)
+            try reader.refresh()
+            pulse.noteSuccess()
+        } catch {
+            pulse.noteFailure(hasReplayed: self.copy != nil)
+            throw error
+        }
+        if archive == nil { try checkSource(reader) }
         archive = reader
         // Catching up comes first, so that a standby which cannot hold the data does not end the archive.
         var copy = try catchUp(with: reader)
         if reader.catalog.promotion == nil, try target.standbyRecord().isPromoting {
-            reader = try open(readOnly: false)
+            // What this process has read stays valid, even if the key file no longer opens the archive.
+            reader.use(try store(readOnly: false))
             _ = try reader.promote(record: identity)
             archive = reader
             copy = try catchUp(with: reader)
         }
         switch reader.catalog.promotion?.record {
         case nil:
-            (record.phase, record.currentAt) = (.following, begun)
             try heartbeat.observe(reader)
+            record.phase = .following
         case identity?:
             try copy.finish()
             record.phase = .promoted
-            // There is no lag any more, so this tells `skein promote` when the data was last known to be the primary's.
-            record.currentAt = max(heartbeat.completeAt ?? 0, record.position?.time ?? 0)
         default: record.phase = .superseded
         }
+        record.currentAt = max(heartbeat.completeAt ?? 0, record.position?.time ?? 0)
     }
 
-    /// Opens the archive, and throws unless the standby is empty or a copy of its cluster.
-    private func open(readOnly: Bool) throws -> ArchiveReader {
-        let reader = try openArchive(readOnly)
+    /// What is wrong although the standby follows; empty if nothing is.
+    private func warning() -> String {
+        if now() >= readiness.checkAt {
+            readiness = ("", now() + Self.readinessMilliseconds)
+            do {
+                // As the next follower would, which may be needed at any moment.
+                let store = try store(readOnly: false)
+                _ = try ArchiveReader(store, keys: readKeys(), salvages: true).point(
+                    named: "latest")
+                try store.probeConditionalCreate()
+            } catch { readiness.problem = "a promotion may fail: \(error)" }
+        }
+        return readiness.problem.isEmpty ? heartbeat.warning : readiness.problem
+    }
+
+    private func store(readOnly: Bool) throws -> any ObjectStore {
+        pulse.storage.watching(try ObjectStores.open(url, readOnly: readOnly))
+    }
+
+    /// Throws unless the standby is empty or a copy of the archive's cluster.
+    private func checkSource(_ reader: ArchiveReader) throws {
         if record.source.isEmpty {
             guard try StandbyCopy.isEmpty(target) else {
                 throw ArchiveError.refused(
@@ -122,7 +161,6 @@ final class StandbyFollower {
                 "the archive is of cluster \(reader.identity.cluster), and this standby has the data of \(record.source)"
             )
         }
-        return reader
     }
 
     /// Brings the standby to the archive's latest cut.
@@ -136,6 +174,15 @@ final class StandbyFollower {
         {
             throw ArchiveError.refused(
                 "the archive is older than this standby's data; was it set back, or is it an old copy?"
+            )
+        }
+        if let known = record.position,
+            reader.catalog.timelines.contains(where: {
+                $0.id > known.timeline && $0.reason == Timeline.setBackReason
+            })
+        {
+            throw ArchiveError.refused(
+                "the primary was set back or replaced by a copy, and may lack writes that this standby has. To follow it, recreate the standby. To use this data instead: skein config set standby-of ''"
             )
         }
         if let copy, copy.isWritten, record.position == position { return copy }

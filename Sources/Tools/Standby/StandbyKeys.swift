@@ -4,6 +4,7 @@ internal import Migration
 internal import RDB
 import RESP
 import Replication
+internal import Restoration
 internal import Slots
 import Store
 internal import ToolSupport
@@ -34,12 +35,14 @@ final class StandbyKeys {
 
     /// What `write` will send. It keeps whatever fails.
     let changes = ChangedKeys()
+    /// Whether the standby's cluster version has SKEIN.LOAD.
+    var sendsImages = false
 
     private let target: ImportTarget
     /// The replayed group of each slot.
     private var groups: [OfflineState] = []
     /// Of the large values, by database and name.
-    private var positions = [[[UInt8]: StandbyCommands.Position]](
+    private var positions = [[[UInt8]: KeyTransfer.Position]](
         repeating: [:], count: Keyspace.databaseCount)
     /// A failed `write` or an earlier follower may have left half a value under a temporary name.
     private var mayHavePartialValues = true
@@ -151,8 +154,8 @@ final class StandbyKeys {
         throws
     {
         try node.call(["SELECT", "\(database)"])
-        let pipeline = StandbyPipeline(to: node)
-        var reached: [[UInt8]: StandbyCommands.Position] = [:]
+        let pipeline = TransferPipeline(to: node, KeyTransfer(sendsImages: sendsImages))
+        var reached: [[UInt8]: KeyTransfer.Position] = [:]
         for key in keys {
             var position = positions[database].removeValue(forKey: key.name)
             var isDone = groups[key.slot].withContext {

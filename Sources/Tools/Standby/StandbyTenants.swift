@@ -15,11 +15,15 @@ final class StandbyTenants {
         var leases: [Int: Int] = [:]
         /// An import keeps a tombstone of each deleted key.
         var tombstones = 0
+        /// The primary's quota and retention; empty until the copy is marked as complete.
+        var settings: [Int] = []
     }
 
     /// With more tombstones than this and than keys, a tenant gets a full resync.
     private static let tombstonesMin = 100_000
 
+    /// Whether the standby's cluster version has `Tenant.completeCopy`.
+    var marksCopies = false
     private let cluster: ImportTarget
     /// By name, which is ASCII. A tenant without an entry gets a full resync.
     private var progress: [String: Progress] = [:]
@@ -43,6 +47,12 @@ final class StandbyTenants {
             var next = try known ?? writeKeys(of: tenant)
             try writeChanges(of: tenant, &next)
             try writeLeases(of: tenant, &next)
+            let settings = [tenant.quota, Int(tenant.retentionSeconds)]
+            if marksCopies, next.settings != settings {
+                try next.target.step(words("COMPLETE"))
+                try configure(tenant, quota: tenant.quota)
+                next.settings = settings
+            }
             progress[tenant.title] = next
         }
     }

@@ -43,7 +43,7 @@ extension Scenario {
             options: { weighing(nodes: 4, groups: 1) }, play: removeTurnHolder),
         Scenario(
             "snapshot-turn-renewed",
-            "a slow snapshot keeps the permit, and a node whose WAL outgrows its limit meanwhile says so",
+            "a slow snapshot keeps the permit until its disk counts as stalled, and no WAL outgrows its limit meanwhile",
             options: smallLogs, play: renewPermit),
         Scenario(
             "snapshot-sessions",
@@ -110,13 +110,12 @@ extension Scenario {
             return own.contains(text("snapshot-overdue"))
         }
         let (leader, follower) = try stallSnapshot(stage)
-        try stage.expect(try !isOverdue(leader), "a short WAL is reported")
-        try write(stage, 900, "k", at: leader)
-        stage.pass(.seconds(10))
+        stage.pass(.seconds(4))
+        try write(stage, 600, "k", at: leader)
         try stage.expect(holdsPermit(follower, leader, stage), "the permit was not renewed")
-        stage.met("overdue snapshots", times: try isOverdue(leader) ? 1 : 0)
-        stage.pass(.seconds(25))
-        try stage.expect(try !isOverdue(leader), "the leader has got no permit")
+        try stage.expect(try !isOverdue(leader), "the leader's WAL has grown while it waited")
+        stage.pass(.seconds(10))
+        stage.met("permits of stalled disks", times: holdsPermit(follower, leader, stage) ? 0 : 1)
     }
 
     private static let value = String(repeating: "s", count: 1500)

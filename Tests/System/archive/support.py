@@ -15,6 +15,9 @@ from ..harness.object_stores import open_storage
 from ..harness.resp import Client, Error, info
 from ..harness.site import Site
 
+# Objects that hold no history, and that the catalog does not name.
+AUXILIARY = {"owner", "challenge", "heartbeat", "identity-copy", "checkpoint-copy", "damage", "retention"}
+
 
 def time_text(moment):
     return datetime.datetime.fromtimestamp(moment, datetime.UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
@@ -38,6 +41,7 @@ class ArchiveSite(Site):
         self.key_options, self.transcript = [], []
         self.storage = self.cleanup.enter_context(open_storage(kind, self.dir))
         self.environment = os.environ | self.storage.environment
+        self.allowed_urls = ["archive-allowed-urls s3://backups?endpoint=%s file://%s" % (self.storage.endpoint, self.dir)] if kind == "minio" else []
 
     def check_time(self, seconds, promised, what):
         """The short form shares the machine with other tests, and gets three times as long. Returns a note."""
@@ -46,7 +50,7 @@ class ArchiveSite(Site):
         return note
 
     def cluster(self, *directives, count=3):
-        return Cluster(self, "enable-debug-command yes", "auto-split no", "auto-merge no", *directives,
+        return Cluster(self, "enable-debug-command yes", "auto-split no", "auto-merge no", *self.allowed_urls, *directives,
                        count=count, environment=self.environment)
 
     def primary(self, *directives, count=3):
@@ -80,12 +84,13 @@ class ArchiveSite(Site):
         return self.report("archive", "verify", self.storage.url, *self.key_options, code=code)
 
     def objects(self):
-        """Without those by which archivers find each other, which hold no history."""
-        return {name: self.storage.read(name) for name in self.storage.names() if name not in ("owner", "challenge")}
+        """Without those by which archivers find each other and confirm that they are current."""
+        return {name: self.storage.read(name) for name in self.storage.names()
+                if not name.startswith(("owner", "challenge", "heartbeat", "probes/"))}
 
     def new_node(self):
         """A single node that has not started, and its configuration file."""
-        node = Node(self, "restored", "enable-debug-command yes")
+        node = Node(self, "restored", "enable-debug-command yes", *self.allowed_urls)
         node.write()
         return node, node.file
 
@@ -164,7 +169,7 @@ def destroy(cluster):
 def settled_names(site, cluster):
     def look():
         wait_until_archived(cluster)
-        before = site.storage.names()
+        before = set(site.storage.names()) - {"heartbeat"}
         time.sleep(3)
-        return before == site.storage.names() and set(before)
+        return before == set(site.storage.names()) - {"heartbeat"} and before
     return wait(look, "the archiver has come to rest")

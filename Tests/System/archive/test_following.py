@@ -9,7 +9,7 @@ from ..harness.keys import KINDS, Load, build, contents, edits, fill, wait_until
 from ..harness.resp import Error, info
 from ..migration import module_formats
 from .load import regroup
-from .support import digest, helpers
+from .support import digest, helpers, wait_until_archived
 
 
 def pair(site, *directives, count=1):
@@ -100,9 +100,49 @@ def test_stream_state(site):
             assert writer("XDEL", key, writer("XADD %s IDMP p m * a b" % key)) == 1
         catch_up(writer, reader)
         for key in sizes:
-            # A payload ends with the released entries and the producers, before its version and checksum.
-            same(*[client("DUMP", key)[-65:-10] for client in (reader, writer)])
+            same(*[client("DUMP", key) for client in (reader, writer)])
             same(*[client("XPENDING %s g IDLE 900000 - + 9" % key) for client in (reader, writer)])
+
+
+def test_stream_that_no_commands_rebuild(site):
+    """Its last id is below a pending one, and its consumers have times of their own."""
+    primary, standby, writer, reader = pair(site)
+    for key, count in ("medium", 3), ("large", 50):
+        writer.many([["MULTI"], *[["XADD", key, number, "f", "v" * 100_000] for number in range(1, count + 1)], ["XADD", key, 99, "f", "v"],
+                     ["XGROUP", "CREATE", key, "g", count], ["XREADGROUP", "GROUP", "g", "c", "STREAMS", key, ">"], ["XDEL", key, 99],
+                     ["XSETID", key, 99, "MAXDELETEDID", "0-1"], ["XSETID", key, count], ["XGROUP", "CREATECONSUMER", key, "g", "idle"], ["EXEC"]])
+        assert b"%d-0" % count == writer("XINFO STREAM " + key)[7] and writer("XPENDING", key, "g")[1] == b"99-0"
+    catch_up(writer, reader)
+    before = received(reader)
+    writer("XADD large 60 f v")
+    catch_up(writer, reader)
+    assert received(reader) - before < 300_000
+    intruder = site.client(standby.port)
+    intruder("CLIENT IMPORT-SOURCE 1000000000")
+    for client in writer, intruder:
+        assert "follower" in client("SKEIN.LOAD {a}1 {a}2 0 0 x x")
+        assert "follower" in client("SKEIN.LOAD a b 0 0 x x"), "with keys of two groups"
+    wait_until_archived(primary)
+    target = site.cluster(count=1)
+    site.restore("latest", "--keys", "*", "--into", "127.0.0.1:%d" % target.port)
+    site.run("promote", "-p", standby.port)
+    standby.crash(standby.nodes[0])
+    for cluster in standby, target:
+        assert [site.client(cluster.port)("DUMP", key) == writer("DUMP", key) for key in ("medium", "large")] == [True, True]
+
+
+def test_backup_of_a_standby_restores_its_tenants(site):
+    _, standby, writer, reader = pair(site)
+    revision = writer("SKEIN.ETCD", "WRITE", "t", 0, 1, 0, "PUT", "k", "v", 0, "")[0]
+    writer("SKEIN.ETCD CONFIGURE t QUOTA 1234567")
+    catch_up(writer, reader)
+    site.run("backup", site.path("backups"), "-p", standby.port)
+    node, file = site.new_node()
+    site.run("restore", site.path("backups"), "--config", file)
+    client, read = site.client(node.start().wait_until_serving().port), ("SKEIN.ETCD", "READ", "t", 0, 1, 0, "RANGE", "\0", "\0", 0, 0, "")
+    assert client(*read)[2][1][0][1:] == writer(*read)[2][1][0][1:]
+    assert 1234567 in client("SKEIN.ETCD STATUS t")[2]
+    assert wait(lambda: client("SET open 1") == "OK" and client("SKEIN.ETCD", "WRITE", "t", 0, 1, 0, "PUT", "k", "w", 0, "")[0], "it opens") > revision + 10**9
 
 
 def test_documents_and_filters(site):

@@ -13,7 +13,7 @@ import time
 from ..harness import TOOL, nodes, wait
 from ..harness.marks import slow
 from .load import Load, add_other_state, check_other_state, regroup
-from .support import archiver_host, children, destroy, helpers, settled_names, time_of, wait_until_archived
+from .support import AUXILIARY, archiver_host, children, destroy, helpers, settled_names, time_of, wait_until_archived
 
 
 def new_key(site):
@@ -139,7 +139,7 @@ def test_retention(site):
     load.finish()
     wait_until_archived(cluster)
     # Garbage must not stand in for something that was dropped wrongly.
-    wait(lambda: time.sleep(0.5) or set(site.storage.names()) - {"heartbeat", "owner", "challenge"} == set(site.listing()["objects"]),
+    wait(lambda: time.sleep(0.5) or set(site.storage.names()) - AUXILIARY == set(site.listing()["objects"]),
          "all garbage is deleted", 60)
     start, end, listing = kept()
     assert len(listing["backups"]) >= 2 and not first <= set(listing["objects"]), listing

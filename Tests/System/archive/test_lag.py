@@ -41,13 +41,13 @@ def test_under_load_and_idle(site):
     # Otherwise a base backup might be in progress.
     assert client("CONFIG SET archive-base-interval 86400") == "OK"
     names, seconds = settled_names(site, cluster), site.size(4, 180)
-    written = set()
+    written, began = set(), time.time()
     for _ in range(seconds):
         time.sleep(1)
         assert [client("GET expiring"), site.status(cluster)["lag_ms"]] == [b"x", 0], "the lag of an idle cluster"
         # The heartbeat is overwritten, so each of its versions counts.
         written |= {(name, site.storage.read(name)) for name in set(site.storage.names()) - names}
-    assert seconds // 90 <= len(written) <= max(1, seconds // 60), [name for name, _ in written]
+    assert {name for name, _ in written} == {"heartbeat"} and seconds // 10 <= len(written) <= 2 + (time.time() - began) // 5, [name for name, _ in written]
 
     assert client("SET last write") == "OK"
     begun = time.time()

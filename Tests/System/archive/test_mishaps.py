@@ -26,6 +26,7 @@ def test_data_directory_is_set_back(site):
         client("INCR undone")
         wait_until_archived(cluster)
     moment, undone = site.listing()["ranges"][0]["to"], digest(client)
+    standby = site.standby(count=1)
     node.kill()
     shutil.rmtree(node.dir)
     os.rename(node.dir + ".copy", node.dir)
@@ -40,6 +41,10 @@ def test_data_directory_is_set_back(site):
     site.compare_with_latest(cluster)
     with site.restored(moment) as (restored, _):
         assert digest(restored) == undone
+    assert "set back" in site.status(cluster)["notice"]
+    wait_for_error(standby, "set back")
+    reader = site.client(standby.port)
+    assert digest(reader) == undone and reader("CONFIG", "SET", "standby-of", "") == "OK" and reader("INCR undone") == 9
 
 
 def test_standby_meets_an_older_archive(site):
@@ -82,7 +87,7 @@ def test_clock_is_a_year_ahead_for_a_moment(site):
             last = site.listing()["backups"][-1]
             wait(lambda: client("INCR count") and site.listing()["backups"][-1] != last, "another base backup", 60)
     wait_until_archived(cluster)
-    with site.restored(time.time() + 10) as (restored, _):
+    with site.restored(time.time()) as (restored, _):
         assert (restored("GET count"), site.listing()["ranges"][0]["from"]) == (client("GET count"), first)
 
 
@@ -118,10 +123,9 @@ def test_way_out_of_a_damaged_manifest(site):
     lost = sorted(set(site.storage.names("manifests/")) - set(manifests[0]))
     site.storage.write(lost[0], site.storage.read(lost[0])[:-1])
     assert lost[0] in site.run("archive", "verify", site.storage.url, code=1).stdout
-    for name in *lost, "head":
-        site.run("archive", "list", site.storage.url, code=1)
-        site.storage.delete(name)
-    with site.restored() as (restored, _):
+    error = site.restore("latest", "--config", site.new_node()[1], code=1)["error"]
+    assert lost[0] in error
+    with site.restored(error.split()[-1]) as (restored, _):
         assert restored("GET count") == b"1"
 
 

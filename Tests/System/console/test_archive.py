@@ -1,4 +1,4 @@
-"""The archive's card in the overview."""
+"""The archive's card in the overview and on the Backups page."""
 
 from .support import gateway_cluster, open_browser
 
@@ -9,7 +9,10 @@ def test_card(site):
     browser.see("nodes up", "#verdict")
     assert browser.texts(".archive") == []
     client("CONFIG SET archive-url file:///dev/null/archive")
-    browser.see("the archiver fails", "#verdict")
+    browser.see("the archive is failing", "#verdict")
     client("CONFIG SET archive-url file://" + site.path("archive"))
     browser.lists(["ok", "none"], ".archive td:nth-child(2), .archive td:nth-child(3)")
+    browser.go("backups")
+    browser.see("No full backups", "main")
+    browser.see("ok", ".archive")
     assert browser.errors() == []

@@ -17,6 +17,8 @@ from .resp import Client
 
 # A prefix for `Site.in_child`: there a test may change the firewall and capture packets.
 PRIVATE_NETWORK = "unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"
+# The same for mounting file systems.
+PRIVATE_MOUNTS = "unshare", "--map-root-user", "--mount", "--pid", "--kill-child", "--mount-proc"
 
 
 class Site:

@@ -12,9 +12,9 @@ from ..harness.resp import Error
 
 
 def test_deleting_keys_ends_a_merge_on_a_full_disk(site):
-    node = Node(site, "full", "initial-groups 2", "wal-max-size 64mb", "request-timeout 2000")
+    node = Node(site, "full", "initial-groups 2", "auto-split no", "wal-max-size 64mb", "request-timeout 2000")
     os.mkdir(node.dir)
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=120m", "skein", node.dir], capture_output=True).returncode != 0:
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "skein", node.dir], capture_output=True).returncode != 0:
         assert not os.environ.get("SKEIN_REQUIRE_ALL"), "a small file system cannot be mounted"
         pytest.skip("a small file system cannot be mounted here")
     site.cleanup.callback(subprocess.run, ["umount", "--lazy", node.dir])
@@ -30,7 +30,7 @@ def test_deleting_keys_ends_a_merge_on_a_full_disk(site):
     assert all(map(writes, range(360))), "the disk is full too early"
     with open(node.dir + "/ballast", "w") as file:
         os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.dir).free - (5 << 20))
-    assert client("SKEIN.MERGE", 1, 2) == 0
+    wait(lambda: client("SKEIN.MERGE", 1, 2) == 0, "the node counts the ballast as space of its own")
     wait(failures, "the first snapshot fails")
     assert not all(map(writes, range(360))), "the disk never fills"
     assert client("DEL", *range(360)) == 360

@@ -46,6 +46,8 @@ CASES = {
     "archive status": ("", "archiver on n"),
     "archive list": ("file://{site}/archive {key}", "restorable: "),
     "archive verify": ("file://{site}/archive {key}", "whole"),
+    "archive backup": ("", "base backup complete"),
+    "archive prune": ("file://{site}/archive {key} --retention 3600", "0 objects of old history"),
     "promote": ("", "promoted in"),
     "backup list": ("{site}/backups", "KEYS"),
     "backup verify": ("{site}/backups {key}", "whole, 1 keys"),

@@ -1,9 +1,13 @@
 import Bytes
 import Cluster
+import Commands
 import ObjectStorage
 import Raft
+import Replay
 import Replication
+import Slots
 import Snapshot
+import Store
 import Testing
 
 @testable import ArchiveFormat
@@ -13,6 +17,7 @@ import Testing
 final class MemoryStore: ObjectStore, @unchecked Sendable {
     let url = "memory"
     var objects: [String: [UInt8]] = [:]
+    var unreadable: Set<String> = []
     /// Called after each change. If it returns false, the reply is lost.
     var onChange: (String) -> Bool = { _ in true }
 
@@ -21,7 +26,11 @@ final class MemoryStore: ObjectStore, @unchecked Sendable {
         guard onChange(name) else { throw ObjectStoreError("no reply") }
     }
 
-    func get(_ name: String) -> [UInt8]? { objects[name] }
+    func get(_ name: String) throws(ObjectStoreError) -> [UInt8]? {
+        guard !unreadable.contains(name) else { throw ObjectStoreError("bad sector") }
+        return objects[name]
+    }
+
     func put(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) { try set(name, bytes) }
     func delete(_ name: String) throws(ObjectStoreError) { try set(name, nil) }
 
@@ -44,12 +53,13 @@ final class ArchiveFixture {
     let store: MemoryStore
     let writer: ArchiveWriter
     private let keys: [[UInt8]]
-    private var tasks: [any ArchiverTask]
+    var tasks: [any ArchiverTask]
     private var now: Int64 = 0
 
     init(
         _ cluster: ModelCluster = ModelCluster(), _ store: MemoryStore = MemoryStore(),
-        keys: [[UInt8]] = [], baseSeconds: Int64 = 10, windowSeconds: Int64 = 1000
+        keys: [[UInt8]] = [], baseSeconds: Int64 = 10, windowSeconds: Int64 = 1000,
+        verifySeconds: Int64 = 0
     ) throws {
         self.cluster = cluster
         self.store = store
@@ -59,10 +69,10 @@ final class ArchiveFixture {
             LogCopier(writer, cluster),
             BaseCopier(writer, cluster, intervalMilliseconds: baseSeconds * 1000),
             Pruner(
-                writer,
-                Retention(
-                    windowMilliseconds: windowSeconds * 1000, backupsMin: 2,
-                    baseMilliseconds: baseSeconds * 1000)),
+                writer, cluster,
+                .init(
+                    baseSeconds: baseSeconds, windowSeconds: windowSeconds,
+                    verifySeconds: verifySeconds)),
         ]
     }
 
@@ -101,47 +111,55 @@ final class ArchiveFixture {
     }
 }
 
-extension ArchiveReader {
-    /// Follows the plan for a `ModelCluster`'s cut.
-    func values(at point: RestorePoint) throws -> [UInt8] {
-        let plan = try #require(point.timeline.plan(for: point.cut))
-        let runs = try plan.chunks.flatMap { try chunk($0).runs }
-        var states: [GroupID: [UInt8]] = [:]
-        var inherited: [GroupID: [UInt8]] = [:]
-        for step in plan.steps {
-            var values = try step.base.map(contents(of:)) ?? inherited[step.group.id] ?? []
-            var applied = step.after
-            for run in runs where run.group == step.group.id {
-                let records = run.records
-                var entries = EntryRecords(records.span)
-                while let entry = try entries.next() {
-                    guard entry.index == applied + 1, applied < step.through else { continue }
-                    applied += 1
-                    if entry.kind == .commands { values.append(entry.payload[0]) }
-                    if entry.kind == .split {
-                        let split = try SplitPayload(decoding: entry.payload)
-                        let at = values.partition { ModelCluster.slot(of: $0) >= split.slot }
-                        inherited[split.group, default: []] += values[at...]
-                        values.removeSubrange(at...)
-                    } else if entry.kind == .retire {
-                        let child = try RetirePayload(decoding: entry.payload).child
-                        inherited[child, default: []] += values
-                    }
-                }
-            }
-            #expect(applied == step.through)
-            states[step.group.id] = values
-        }
-        return point.cut.positions.flatMap { states[$0.group] ?? [] }.sorted()
+extension Archiver.Schedule {
+    init(baseSeconds: Int64, windowSeconds: Int64, verifySeconds: Int64) {
+        self.init(
+            baseMilliseconds: baseSeconds * 1000, verifyMilliseconds: verifySeconds * 1000,
+            retention: Retention(
+                windowMilliseconds: windowSeconds * 1000, backupsMin: 2,
+                baseMilliseconds: baseSeconds * 1000))
+    }
+}
+
+/// Reads on the caller's thread.
+struct SerialSource: ReplaySource {
+    let archive: ArchiveReader
+
+    func read(_ base: ArchivedBase, _ body: ([UInt8]) throws -> Void) throws {
+        for name in base.parts { try body(archive.part(name)) }
     }
 
-    private func contents(of base: ArchivedBase) throws -> [UInt8] {
-        let bytes = try base.parts.flatMap { try part($0) }
-        var file = SnapshotFileReader(of: base.id)
-        var stream = ByteBuffer()
-        file.feed(bytes.span)
-        _ = try file.next(into: &stream)
-        return Array(stream.copyBytes().dropFirst())
+    func read(_ chunks: [ChunkSummary], _ body: (Chunk) throws -> Void) throws {
+        for summary in chunks { try body(archive.chunk(summary)) }
+    }
+}
+
+extension ArchiveReader {
+    /// Restores a `ModelCluster`'s cut.
+    func values(at point: RestorePoint) throws -> [UInt8] {
+        let replay = ClusterReplay(point.timeline)
+        try replay.load(point.cut.positions, from: SerialSource(archive: self))
+        var values: [UInt8] = []
+        func add(_ keyspace: borrowing Keyspace) {
+            keyspace.visitKeys(0) { handle in
+                let value = UInt8(HashSlot.of(key: keyspace.key(of: handle)).raw / 64)
+                values += repeatElement(
+                    value, count: keyspace.withBytes(of: handle) { Int($0.text)! })
+                return true
+            }
+        }
+        for group in replay.dataGroups { group.withContext { add($0.keyspace) } }
+        return values.sorted()
+    }
+
+    /// What `skein archive verify` finds by replay.
+    func replayProblems(newestOnly: Bool) throws -> [String] {
+        var check = ReplayCheck(reading: SerialSource(archive: self))
+        for timeline in catalog.timelines.filter({ $0.newest != nil }).suffix(newestOnly ? 1 : .max)
+        {
+            try check.check(timeline, newestOnly: newestOnly)
+        }
+        return check.problems
     }
 }
 

@@ -14,7 +14,7 @@ import Testing
         try fixture.run(seconds: 2)
         let slow = try fixture.read()
         try fixture.run(seconds: 20)
-        let gone = try #require(slow.catalog.objects.first { fixture.store.get($0) == nil })
+        let gone = try #require(slow.catalog.objects.first { fixture.store.objects[$0] == nil })
         #expect(failure { try slow.part(gone) }.hasSuffix("try again"))
         let needed = try fixture.read().catalog.objects[0]
         try fixture.store.delete(needed)
@@ -43,7 +43,9 @@ import Testing
                 flipped[at] ^= 4
                 forms.append(flipped)
             }
-            for form in forms {
+            let isOptional = !(try fixture.read().neededObjects.contains(name))
+            // The identity and its copy are equal.
+            for form in forms where form != object && (form != nil || !isOptional) {
                 fixture.store.objects[name] = form
                 #expect(try isDamaged(), "\(name)")
             }
@@ -65,7 +67,7 @@ import Testing
     @Test func `the archive follows a rotation of the key file`() throws {
         let fixture = try ArchiveFixture(keys: [key])
         var keys = [otherKey]
-        var rotation = KeyRotation(fixture.writer) { keys }
+        var rotation = KeyRotation(fixture.writer, fixture.cluster) { keys }
         let refusal = failure { try rotation.step(now: 0) }
         #expect(refusal.contains("does not have"))
         for next in [[key, otherKey], [otherKey, key], [otherKey]] {

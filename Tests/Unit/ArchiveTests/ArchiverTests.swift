@@ -42,7 +42,10 @@ import Testing
         let timeline = try #require(archive.catalog.timelines.last)
         #expect(timeline.id == 1 && timeline.newest?.time == cluster.time)
         #expect((16..<cluster.history.count / 2).contains(try current.checkEveryCut()))
-        #expect(current.store.objects.keys.sorted() == archive.neededObjects.sorted())
+        #expect(
+            Set(current.store.objects.keys).symmetricDifference(archive.neededObjects) == [
+                "checkpoint-copy", "identity-copy", "retention",
+            ])
         for group in timeline.groups {
             #expect(group.slots == cluster.groups[Int(group.id.raw)].slots)
         }
@@ -68,7 +71,7 @@ import Testing
         let fixture = try ArchiveFixture(baseSeconds: 1)
         try fixture.run(seconds: 3)
         let objects = fixture.store.objects
-        fixture.cluster.log(.consistencyCheck, in: 1) { _ in }
+        fixture.cluster.log(.noop, in: 1) { _ in }
         try fixture.step(500)
         #expect(fixture.store.objects == objects)
     }
@@ -129,7 +132,9 @@ import Testing
     @Test func `an archive is verified even if it keeps less than an interval`() throws {
         let fixture = try ArchiveFixture(baseSeconds: 2, windowSeconds: 2)
         var runs = 0
-        let task = ScheduledVerification(writer: fixture.writer, intervalMilliseconds: 30_000) {
+        let task = ScheduledVerification(
+            writer: fixture.writer, intervalMilliseconds: 30_000, readKeys: { [] }
+        ) {
             _ in
             runs += 1
             return []
@@ -145,7 +150,9 @@ import Testing
     @Test func `verification runs once in an interval, and its outcome is kept`() throws {
         let fixture = try ArchiveFixture()
         var runs = 0
-        let task = ScheduledVerification(writer: fixture.writer, intervalMilliseconds: 2000) { _ in
+        let task = ScheduledVerification(
+            writer: fixture.writer, intervalMilliseconds: 2000, readKeys: { [] }
+        ) { _ in
             runs += 1
             return runs == 1 ? [] : ["a flipped bit"]
         }

@@ -2,6 +2,7 @@ import Bytes
 import Cluster
 import NodeCore
 import PeerProtocol
+import RESP
 import Raft
 import Slots
 import Snapshot
@@ -10,24 +11,44 @@ import Snapshot
 @testable import Archiver
 @testable import Replication
 
-/// A cluster whose data is a multiset of bytes, with real entries and snapshot files. The byte `b` belongs to slot `64 * b`.
-final class ModelCluster: ArchivedCluster {
+/// A cluster whose data is a multiset of bytes, with real entries, states and snapshot files. The byte `b` is a counter in
+/// the slots from `64 * b` on. For one thread.
+final class ModelCluster: ArchivedCluster, @unchecked Sendable {
     struct Group {
         var slots: SlotRange?
         var end: SnapshotID
         var log: [LogIndex: (record: [UInt8], precedingTerm: Term)] = [:]
         var values: [UInt8] = []
+        var state: OfflineState
     }
+
+    private static let seed = SipHash(key0: 1, key1: 2)
+    /// The key of each byte.
+    private static let keys: [[UInt8]] = {
+        var keys = [[UInt8]](repeating: [], count: 256)
+        for number in 0..<8192 {
+            let key = Array("\(number)".utf8)
+            keys[Int(HashSlot.of(key: key.span).raw) / 64] = key
+        }
+        return keys
+    }()
 
     var id: UInt64 = 1
     var term: Term = 1
     var time: Int64 = 1_800_000_000_000
     var skipList: [CommandPosition] = []
+    var process = "1"
+    var fingerprints: [String: [String]?] = [:]
+    var backupRequest: Int64 = 0
+    var progress = ArchiveProgress()
     /// By id.
-    var groups = [
-        Group(end: SnapshotID(group: .system, index: 1, term: 1)),
-        Group(slots: .all, end: SnapshotID(group: GroupID(1), index: 1, term: 1)),
-    ]
+    var groups: [Group] = [nil, SlotRange.all].enumerated().map { number, slots in
+        let state = OfflineState(of: GroupID(UInt32(number)), slots: slots, seed: seed)
+        state.state.applied = 1
+        return Group(
+            slots: slots, end: SnapshotID(group: state.group, index: 1, term: 1), state: state)
+    }
+    private var commandCount: UInt64 = 0
     /// In the order of their slots.
     private(set) var live = [1]
     /// The data at the time of each cut, sorted.
@@ -35,7 +56,11 @@ final class ModelCluster: ArchivedCluster {
 
     static func slot(of value: UInt8) -> HashSlot { HashSlot(UInt16(value) * 64) }
 
-    func log(_ kind: EntryKind, in group: Int, _ encode: (inout ByteBuffer) -> Void) {
+    /// Returns the group that the entry splits off.
+    @discardableResult
+    func log(_ kind: EntryKind, in group: Int, _ encode: (inout ByteBuffer) -> Void)
+        -> OfflineState?
+    {
         var payload = ByteBuffer()
         var record = ByteBuffer()
         encode(&payload)
@@ -44,6 +69,11 @@ final class ModelCluster: ArchivedCluster {
             index: last.index + 1, term: term, kind: kind, payload: payload.readable)
         groups[group].log[last.index + 1] = (record.copyBytes(), last.term)
         groups[group].end = SnapshotID(group: last.group, index: last.index + 1, term: term)
+        // A test may have taken the last entry away.
+        groups[group].state.state.applied = last.index
+        var entries = EntryRecords(record.readable)
+        guard let entry = try! entries.next() else { return nil }
+        return try! groups[group].state.apply(entry)
     }
 
     private func owner(of value: UInt8) -> Int {
@@ -51,7 +81,20 @@ final class ModelCluster: ArchivedCluster {
     }
 
     func write(_ value: UInt8) {
-        log(.commands, in: owner(of: value)) { $0.append(value) }
+        commandCount += 1
+        let command = PackedRequest([Array("INCR".utf8), Self.keys[Int(value)]])
+        var arguments = ByteBuffer()
+        encodeArguments(of: command.request, into: &arguments)
+        log(.commands, in: owner(of: value)) { bytes in
+            CommandPayload.appendHeader(time: LogTime(time: time), seed: 0, to: &bytes)
+            RunHeader(
+                origin: Origin(node: 1, boot: commandCount), replied: NumberSet(), first: 1,
+                count: 1
+            ).encode(into: &bytes)
+            LoggedCommand.encodeHead(
+                .command, flags: [], database: 0, argumentBytes: arguments.count, into: &bytes)
+            bytes.append(arguments.readable)
+        }
         groups[owner(of: value)].values.append(value)
     }
 
@@ -65,19 +108,22 @@ final class ModelCluster: ArchivedCluster {
     }
 
     /// Logs the split twice, as two leaders may.
-    func split(at value: UInt8) {
+    func split(at wanted: UInt8) {
+        let value = wanted - wanted % UInt8(HashSlot.perBlock / 64)
         let (parent, slot) = (owner(of: value), Self.slot(of: value))
         let old = groups[parent]
         guard old.slots!.first < slot else { return }
         let child = GroupID(UInt32(groups.count))
         let payload = SplitPayload(time: LogTime(time: time), group: child, slot: slot)
-        for _ in 0..<2 { log(.split, in: parent) { payload.encode(into: &$0) } }
+        let children = (0..<2).compactMap { _ in
+            log(.split, in: parent) { payload.encode(into: &$0) }
+        }
         live.insert(groups.count, at: live.firstIndex(of: parent)! + 1)
         groups.append(
             Group(
                 slots: SlotRange(slot, old.slots!.last),
                 end: SnapshotID(group: child, index: old.end.index + 1, term: term),
-                values: old.values.filter { $0 >= value }))
+                values: old.values.filter { $0 >= value }, state: children[0]))
         groups[parent].slots = SlotRange(old.slots!.first, HashSlot(slot.raw - 1))
         groups[parent].values.removeAll { $0 >= value }
     }
@@ -96,22 +142,26 @@ final class ModelCluster: ArchivedCluster {
                 slots: SlotRange(lower.slots!.first, upper.slots!.last),
                 end: SnapshotID(
                     group: child, index: max(lower.end.index, upper.end.index), term: term),
-                values: lower.values + upper.values))
+                values: lower.values + upper.values, state: lower.state.joining(upper.state)!))
     }
 
-    func processes() -> [String] { ["\(id)"] }
+    func processes() -> [String] { [process] }
+    func keyFingerprints() -> [String: [String]?] { fingerprints }
 
     func facts() throws -> ClusterFacts {
         let map = try ClusterMap(
-            clusterID: (id, id), hashSeed: SipHash(key0: 1, key1: 2), clusterVersion: 1,
+            clusterID: (id, id), hashSeed: Self.seed, clusterVersion: Hello.versions.upperBound,
             members: [
                 .init(id: 1, name: "n1", host: "host", peerPort: 1, clientPort: 2, storeID: 1)
             ],
             groups: live.map {
-                .init(id: UInt32($0), slots: groups[$0].slots!, placement: Placement(founders: [1]))
+                .init(
+                    id: UInt32($0), slots: groups[$0].slots!, placement: Placement(founders: [1]),
+                    slotsAtBirth: groups[$0].state.state.slotsAtBirth)
             })
         return ClusterFacts(
-            map: map, skipList: skipList, systemIndex: groups[0].end.index, hasArchive: false)
+            map: map, skipList: skipList, systemIndex: groups[0].end.index,
+            hasArchive: !progress.positions.isEmpty, date: time, backupRequest: backupRequest)
     }
 
     /// Three at a time, so that the archiver falls behind.
@@ -129,8 +179,9 @@ final class ModelCluster: ArchivedCluster {
         var bytes = ByteBuffer()
         let header = SnapshotHeader(id: group.end, clusterHigh: self.id, clusterLow: self.id)
         var writer = SnapshotFileWriter(header, into: &bytes)
-        let stream = [0] + group.values
-        writer.append(stream.span, to: &bytes)
+        try! group.state.writeImage(chunkBytes: SnapshotLimits.chunkBytes) {
+            writer.append($0.span, to: &bytes)
+        }
         _ = writer.finish(into: &bytes)
         let file = bytes.copyBytes()
         return OfferedSnapshot(id: group.end, fileBytes: file.count) {
@@ -139,7 +190,11 @@ final class ModelCluster: ArchivedCluster {
     }
 
     func requestCut() { cut() }
-    func isArchived(_ groups: [GroupID], at url: String) -> Bool { false }
+    func isArchived(_ groups: [GroupID], at url: String) -> Bool {
+        live.allSatisfy { progress.position(of: UInt32($0)) >= self.groups[$0].end.index }
+    }
 
-    func report(_ progress: ArchiveProgress) {}
+    func report(_ progress: ArchiveProgress) {
+        if !progress.positions.isEmpty { self.progress = progress }
+    }
 }

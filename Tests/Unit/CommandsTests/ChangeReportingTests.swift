@@ -50,7 +50,7 @@ import Testing
         PEXPIREAT K 1; MOVE K 1; PERSIST K; RENAME K L; RENAMENX K L; SORT L STORE K; RESTORE K 0 DUMP REPLACE;\
         RESTORE K 1 DUMP REPLACE ABSTTL; FLUSHDB; FLUSHALL; SWAPDB 0 1; DELEX K; DELEX K IFEQ 10; DELIFEQ K 10;\
         RESTORE-ASKING K 0 DUMP REPLACE; MSETEX 2 K x L y PX 9; XDELEX K IDS 1 1-1; XACKDEL K g IDS 1 1-1;\
-        SKEIN.DELIFSAME K SAME; SKEIN.INDEX DELETE 1 K
+        SKEIN.DELIFSAME K SAME; SKEIN.INDEX DELETE 1 K; SKEIN.LOAD K L 0 0 HEADER PIECE
         """.split(separator: ";")
 
     /// As in Redis, the state of a stream's consumers and producers is no change for WATCH.
@@ -102,6 +102,12 @@ import Testing
         _ = source("DUMP", "k")
         let dump = Array(
             source.context.reply.bytes.copyBytes().drop { $0 != 10 }.dropFirst().dropLast(2))
+        _ = source("XADD", "x", "9", "loaded", "1")
+        let stream = source.context.peek(Array("x".utf8).span)!
+        var piece: [UInt8] = []
+        let header = FrozenValue(stream, in: source.context.keyspace).encode(
+            since: nil, pieceBytes: .max
+        ) { piece = $0.copied }
         let places = [("K", 0), ("L", 0), ("K", 1), ("L", 1)]
         var effective: Set<String> = []
         for write in Self.writes {
@@ -127,7 +133,15 @@ import Testing
                     let checksum = runner.context.peek(Array("K".utf8).span).map {
                         runner.context.keyspace.checksum($0)
                     }
-                    run(write, runner, ["DUMP": dump, "SAME": Array("\(checksum ?? 0)".utf8)])
+                    if words[0] == "skein.load" {
+                        (runner.context.importID, runner.context.keyspace.limits.importID) = (1, 1)
+                    }
+                    run(
+                        write, runner,
+                        [
+                            "HEADER": header, "PIECE": piece, "DUMP": dump,
+                            "SAME": Array("\(checksum ?? 0)".utf8),
+                        ])
                     for (at, (key, database)) in places.enumerated()
                     where contents(of: key, in: database, runner) != before[at] {
                         effective.formUnion([

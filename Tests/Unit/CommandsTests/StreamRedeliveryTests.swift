@@ -163,10 +163,7 @@ extension Runner {
         #expect(run.values("XPENDING x g IDLE 1 - + 9") == "1-0 :1000000 :1 3-0 :1000000 :1")
     }
 
-    @Test(arguments: ["redis", "redis-8.8"])
-    func `the replica of a large stream follows releases, also of deleted entries`(dialect: String)
-        throws
-    {
+    @Test func `the replica of a large stream follows releases, also of deleted entries`() throws {
         let (source, replica) = (Runner.delivered(300), Runner())
         var position: ExportPosition?
         for (step, line) in [
@@ -176,11 +173,10 @@ extension Runner {
             var update = ReplicaUpdate(
                 of: Array("x".utf8), temporary: [], from: position, elementBytesMax: .max)
             update.write(
-                source.handle, in: source.context.keyspace, DumpDialect(rawValue: dialect),
-                newLog: 1)
+                source.handle, in: source.context.keyspace, .redis, newLog: 1)
             position = update.position
             let bytes = update.output.bytes.copyBytes()
-            #expect((bytes.count > 1000) == (step == 0 || step == 2 && dialect == "redis"))
+            #expect((bytes.count > 1000) == (step != 1))
             var parser = ReplyParser()
             parser.append(bytes)
             while let command = try parser.next() {
@@ -191,6 +187,28 @@ extension Runner {
             }
             #expect(digests[0] == digests[1])
         }
+    }
+
+    @Test func `a standby gets releases as small changes, also of deleted entries`() throws {
+        let (source, replica) = (Runner.delivered(300), Runner())
+        (replica.context.importID, replica.context.keyspace.limits.importID) = (1, 1)
+        let transfer = KeyTransfer(sendsImages: true)
+        var position: KeyTransfer.Position?
+        var sizes: [Int] = []
+        for line in ["XLEN x", "XNACK x g FAIL IDS 1 7", "XDEL x 8; XNACK x g FAIL IDS 1 8"] {
+            source.values(line)
+            _ = transfer.add(
+                Array("x".utf8), in: 0, of: source.context, temporary: [], position: &position)
+            sizes.append(transfer.byteCount)
+            var parser = ReplyParser()
+            parser.append(transfer.take())
+            while let command = try parser.next() {
+                _ = replica.run(command.elements.map { $0.bytes! })
+            }
+            let dumps = [source, replica].map { $0.context.keyspace.dump($0.handle).copyBytes() }
+            #expect(dumps[0] == dumps[1])
+        }
+        #expect(sizes.map { $0 > 5000 } == [true, false, false], "\(sizes)")
     }
 
     @Test func `a damaged payload is refused or gives a sound stream`() {

@@ -64,6 +64,8 @@ import WAL
 
     @Test func `a pipelined SET allocates a bounded number of times per turn`() throws {
         let cluster = try EngineCluster.formed(nodes: 1)
+        // The turns below bypass the simulated disk, so it must have no write in progress.
+        cluster.run(milliseconds: 50)
         let process = cluster.nodes[0].process!
         let client = try cluster.open(0)
         let input = Array(String(repeating: command("SET", "key:1", "0123456789"), count: 16).utf8)

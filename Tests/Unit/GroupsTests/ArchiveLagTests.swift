@@ -53,7 +53,8 @@ import Testing
         #expect(decoded == report)
         for count in bytes.indices {
             let truncated = try? ArchiveProgress(decoding: bytes.span.extracting(0..<count))
-            #expect(truncated == nil)
+            // Version 0.1 sends neither the flags nor the notice.
+            #expect(truncated == (count == bytes.count - 2 ? report : nil))
         }
     }
 }

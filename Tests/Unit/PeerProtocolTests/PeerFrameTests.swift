@@ -121,10 +121,11 @@ import Testing
     }
 
     @Test func `fields appended by newer versions are ignored`() throws {
-        let hello = Hello(
+        var hello = Hello(
             name: "n1", node: 1, storeID: StoreID(77), boot: 3, membership: .empty,
             cluster0: 5, cluster1: 6, clientHost: "127.0.0.1", clientPort: 7001, admitted: [],
             versions: 7...9)
+        hello.diskBytes = 1 << 30
         var bytes = ByteBuffer()
         hello.encode(into: &bytes)
         bytes.append(littleEndian: UInt64(1234))

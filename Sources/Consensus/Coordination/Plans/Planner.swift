@@ -136,6 +136,9 @@ struct Planner {
         case .readStreams: readStreams(command)
         case .rename: rename(command)
         case .sort, .combine: command.spec.isWrite ? store(command) : combine(command)
+        // The follower uses one slot, so this is another client, which the handler refuses.
+        case nil where command.spec.traits.contains(.followerOnly):
+            .reply(scratchKeyspace.reply(to: command))
         case nil: invariantFailed("\(command.name) has no cross-group kind")
         }
     }

@@ -63,6 +63,18 @@ public final class OfflineState {
         try body(&state.context)
     }
 
+    /// A state without keys for another group, with what all groups have in common: scripts, functions and index definitions.
+    public func emptySibling(_ group: GroupID, slots: SlotRange, seed: SipHash) -> OfflineState {
+        let sibling = OfflineState(of: group, slots: slots, seed: seed)
+        sibling.state.context.scripts = state.context.scripts
+        for var part in state.context.keyspace.extensions.parts {
+            // Whatever belongs to a slot is split off.
+            _ = part.split(at: HashSlot(0))
+            sibling.state.context.keyspace.replace(part)
+        }
+        return sibling
+    }
+
     // MARK: Images
 
     /// Reads the next bytes of an image.
@@ -90,6 +102,14 @@ public final class OfflineState {
     }
 
     // MARK: Entries
+
+    /// When an entry with commands was proposed, in milliseconds since 1970; nil for other entries.
+    public static func date(of entry: borrowing EntryView) -> Int64? {
+        var reader = ByteReader(entry.payload)
+        guard entry.kind == .commands, let time = try? CommandPayload.readHeader(from: &reader).time
+        else { return nil }
+        return time.time &- time.ahead
+    }
 
     /// Sets the commands that are not executed. Those of other groups are ignored.
     public func skip(_ commands: [CommandPosition]) {

@@ -154,6 +154,17 @@ extension StreamValue: DumpableValue {
         writer.append(number: UInt64(bitPattern: state.duplicates))
     }
 
+    /// Whether XSETID has lowered the last id below a pending one. Commands that rebuild the stream would then fail.
+    var hasPendingBeyondLastID: Bool {
+        var isFound = false
+        guard let next = head.lastID.next else { return false }
+        forEachGroup { _, group in
+            isFound = nextPending(from: next, in: group) != nil
+            return !isFound
+        }
+        return isFound
+    }
+
     func forEachPending(
         in group: StreamGroup, of consumer: StreamConsumer?, _ body: (PendingEntry) -> Void
     ) {

@@ -62,6 +62,13 @@ private struct Pieces {
     }
 
     private mutating func add(_ stream: StreamValue) {
+        guard !stream.hasPendingBeyondLastID else {
+            var writer = DumpWriter(.streamWithUnowned)
+            stream.dump(as: .streamWithUnowned, to: &writer, bytesMax: .max)
+            let payload = writer.finish(version: DumpFormat.releasedVersion).copyBytes()
+            emit(words("RESTORE") + [key] + words("0") + [payload])
+            return
+        }
         // XCLAIM, XNACK and XIDMPRECORD need entries that exist. Those that were deleted since get a placeholder meanwhile.
         var deleted: Set<StreamID> = []
         stream.forEachGroup { _, group in

@@ -21,16 +21,17 @@ public struct ReplicaUpdate: ~Copyable {
     public private(set) var hasMoreEdits = false
     /// An element exceeds `elementBytesMax`, and the commands are useless.
     public private(set) var isOversized = false
-    /// For a standby, whose RESTORE takes only so much work. Redis may not understand `TextualValue.build`.
-    var dividesDocuments = false
+    /// Streams are then sent whole, to be exact. Documents are divided, because Skein's RESTORE takes only so much work; Redis
+    /// may not understand `TextualValue.build`.
+    var isForSkein = false
+    /// Replaces the key's expiry, in milliseconds since 1970; 0 for none.
+    var expiry: Int64?
 
     private let key: [UInt8]
     private let temporary: [UInt8]
     private let elementBytesMax: Int
     /// The name that the commands use.
     private var target: [UInt8]
-    /// Whether the replica gets the producers and released entries of streams, as a standby does.
-    private var getsStreamState = false
 
     /// - Parameter position: as the last update left it.
     public init(
@@ -51,9 +52,16 @@ public struct ReplicaUpdate: ~Copyable {
         _ handle: KeyHandle?, in keyspace: borrowing Keyspace, _ dialect: DumpDialect?,
         newLog: UInt64
     ) {
-        getsStreamState = dialect == .newestRedis
+        var isIndivisible = false
+        if let handle, keyspace.kind(of: handle) == .stream {
+            isIndivisible = isForSkein || keyspace.stream(handle).hasPendingBeyondLastID
+        }
         if let handle, var position {
-            if resume(&position, handle, keyspace) { return self.position = position }
+            if !isIndivisible || position.isComplete && !isForSkein,
+                resume(&position, handle, keyspace)
+            {
+                return self.position = position
+            }
             output.bytes.truncate(to: 0)
             keyspace.closeEditLog(position.log, of: handle)
         }
@@ -63,7 +71,8 @@ public struct ReplicaUpdate: ~Copyable {
         guard let handle else { return send("DEL") }
         let bytes = keyspace.exportBytes(handle)
         var position = ExportPosition(log: newLog)
-        if bytes > Feed.pageBytes {
+        if isIndivisible, bytes > max(Feed.pageBytes, elementBytesMax) { return isOversized = true }
+        if bytes > Feed.pageBytes, !isIndivisible {
             target = temporary
             addPiece(&position, handle, keyspace, isFirst: true)
         } else {
@@ -81,7 +90,8 @@ public struct ReplicaUpdate: ~Copyable {
     ) {
         let payload = keyspace.dump(handle, dialect).copyBytes()
         send(
-            "RESTORE", text(keyspace.absoluteExpiry(of: handle)), payload, text("REPLACE"),
+            "RESTORE", text(expiry ?? keyspace.absoluteExpiry(of: handle)), payload,
+            text("REPLACE"),
             text("ABSTTL"))
         guard dialect == nil, keyspace.hasFieldExpiries(handle) else { return }
         let hash = keyspace.hash(handle)
@@ -107,7 +117,7 @@ public struct ReplicaUpdate: ~Copyable {
             case .bytes(let range, _): sendBytes(range, handle, keyspace)
             case .list(let edit): guard send(edit, held: &position.offset) else { return false }
             // XCLAIM would acknowledge a deleted entry.
-            case .stream(.released(_, _, isDeleted: true)) where !getsStreamState: return false
+            case .stream(.released(_, _, isDeleted: true)): return false
             case .stream(let edit): send(edit, below: position.isComplete ? nil : position.next)
             case .command(let command, let arguments, _): send(command, all: arguments)
             }
@@ -152,7 +162,6 @@ public struct ReplicaUpdate: ~Copyable {
                 position.next = next
             } else {
                 sendCounters(of: stream)
-                if getsStreamState { sendState(of: stream) }
                 position.isComplete = true
             }
         default: position.isComplete = addComposite(from: &position.offset, handle, keyspace)
@@ -177,7 +186,7 @@ public struct ReplicaUpdate: ~Copyable {
             return value.commands(at: &offset, bytesMax: Feed.pageBytes, for: target).allSatisfy(
                 write) && offset == value.chunkedBytes
         }
-        if dividesDocuments, let value = keyspace.textual(handle) {
+        if isForSkein, let value = keyspace.textual(handle) {
             value.build(at: target, inPiecesOf: Feed.pageBytes, write)
         } else {
             isOversized = keyspace.hasPayload(handle, longerThan: elementBytesMax)
@@ -187,7 +196,7 @@ public struct ReplicaUpdate: ~Copyable {
     }
 
     private mutating func sendExpiry(_ handle: KeyHandle, _ keyspace: borrowing Keyspace) {
-        let expiry = keyspace.absoluteExpiry(of: handle)
+        let expiry = expiry ?? keyspace.absoluteExpiry(of: handle)
         if expiry == 0 { send("PERSIST") } else { send("PEXPIREAT", text(expiry)) }
     }
 
@@ -303,24 +312,12 @@ public struct ReplicaUpdate: ~Copyable {
             sendGroup(exists ? "CREATECONSUMER" : "DELCONSUMER", group, name)
         case .pending(let entry, let group, let consumer):
             guard end.map({ entry.id < $0 }) ?? true else { return }
-            if entry.isReleased, getsStreamState {
-                return send(
-                    "XNACK", group, text("FAIL"), text("IDS"), text(1), text(entry.id),
-                    text("RETRYCOUNT"), text(entry.deliveries), text("FORCE"))
-            }
             send(
                 "XCLAIM", group, consumer, text(0), text(entry.id), text("TIME"), text(entry.time),
                 text("RETRYCOUNT"), text(entry.deliveries), text("FORCE"), text("JUSTID"))
         case .acknowledged(let id, let group): send("XACK", group, text(id))
         case .released(let entry, let group, _):
             send(.pending(entry, group: group, consumer: []), below: end)
-        case .message(let message, let producer, let id):
-            if getsStreamState, end == nil { send("XIDMPRECORD", producer, message, text(id)) }
-        case .window(let window):
-            guard getsStreamState else { return }
-            send(
-                "XCFGSET", text("IDMP-DURATION"), text(window.seconds), text("IDMP-MAXSIZE"),
-                text(window.size))
         }
     }
 
@@ -383,25 +380,6 @@ public struct ReplicaUpdate: ~Copyable {
             send(
                 .group(name, lastID: group.lastID, entriesRead: group.entriesRead, isNew: false),
                 below: nil)
-        }
-    }
-
-    /// Sends the producers, and the released entries once more in their order.
-    private mutating func sendState(of stream: StreamValue) {
-        func add(_ edit: StreamEdit) {
-            isOversized = isOversized || output.bytes.count > elementBytesMax
-            if !isOversized { send(edit, below: nil) }
-        }
-        add(.window(stream.idempotence?.window ?? IdempotenceWindow()))
-        stream.forEachProducer { name, _ in
-            let producer = name.copied
-            stream.forEachMessage(from: name) { add(.message($0.copied, producer: producer, $1)) }
-        }
-        for (name, group) in stream.groups {
-            stream.forEachReleased(in: group) {
-                add(.pending($0, group: name, consumer: []))
-                return true
-            }
         }
     }
 

@@ -130,6 +130,86 @@ public struct RankedTree: ~Copyable {
         return TreeLeaf(node)
     }
 
+    // MARK: Differences
+
+    /// The entries of a tree that have not been visited, as subtrees with the first one last.
+    private struct Remainder {
+        var nodes: [(node: TreeNode, height: Int)]
+        /// Within the first subtree, which is then a leaf.
+        var entry = 0
+
+        var height: Int { nodes.last?.height ?? 0 }
+        var leaf: TreeLeaf? { nodes.last.map { TreeLeaf($0.node) } }
+
+        mutating func descend() {
+            let (node, height) = nodes.removeLast()
+            let branch = TreeBranch(node)
+            nodes += (0..<branch.count).reversed().map { (branch.child($0), height - 1) }
+        }
+
+        mutating func advance() {
+            entry += 1
+            guard entry == leaf?.count else { return }
+            entry = 0
+            nodes.removeLast()
+        }
+    }
+
+    /// Calls `body` with each entry that was added, changed or removed since `old`, in order. Shared nodes are skipped, so
+    /// against a `frozenCopy` the work is in proportion to the changes.
+    func forEachDifference(
+        from old: borrowing RankedTree,
+        _ body: (_ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>, _ isRemoved: Bool) ->
+            Void
+    ) {
+        let heights = (old: old.height, new: height)
+        var before = Remainder(nodes: old.root.map { [($0, heights.old)] } ?? [])
+        var after = Remainder(nodes: root.map { [($0, heights.new)] } ?? [])
+        while !before.nodes.isEmpty || !after.nodes.isEmpty {
+            if before.entry == 0, after.entry == 0,
+                before.nodes.last?.node == after.nodes.last?.node
+            {
+                before.nodes.removeLast()
+                after.nodes.removeLast()
+            } else if before.height > after.height {
+                before.descend()
+            } else if after.height > 0 {
+                after.descend()
+            } else {
+                Self.compareFirst(&before, &after, body)
+            }
+        }
+    }
+
+    /// Consumes the lower one of the two first entries, or both if they have the same key.
+    private static func compareFirst(
+        _ before: inout Remainder, _ after: inout Remainder,
+        _ body: (UInt64, Span<UInt8>, Span<UInt8>, Bool) -> Void
+    ) {
+        let (was, now) = (before.entry, after.entry)
+        var isRemoved = after.leaf == nil
+        if let old = before.leaf, let new = after.leaf {
+            isRemoved = old.prefix(was) < new.prefix(now)
+            if old.prefix(was) == new.prefix(now) {
+                let order = ContentOrder.compare(old.key(was), new.key(now))
+                isRemoved = order == .before
+                if order == .equal {
+                    before.advance()
+                    if ContentOrder.compare(old.value(was), new.value(now)) == .equal {
+                        return after.advance()
+                    }
+                }
+            }
+        }
+        if isRemoved, let old = before.leaf {
+            body(old.prefix(was), old.key(was), Span(), true)
+            before.advance()
+        } else if let new = after.leaf {
+            body(new.prefix(now), new.key(now), new.value(now), false)
+            after.advance()
+        }
+    }
+
     // MARK: By rank
 
     /// Calls `body` with the entry at `rank`.

@@ -44,14 +44,10 @@ public enum StreamEdit: Sendable {
     case pending(PendingEntry, group: [UInt8], consumer: [UInt8])
     case acknowledged(StreamID, group: [UInt8])
     case released(PendingEntry, group: [UInt8], isDeleted: Bool)
-    /// A message of an idempotent producer was recorded.
-    case message([UInt8], producer: [UInt8], StreamID)
-    case window(IdempotenceWindow)
 
     var nameBytes: Int {
         switch self {
-        case .appended, .deleted, .trimmed, .window: 0
-        case .message(let message, let producer, _): message.count + producer.count
+        case .appended, .deleted, .trimmed: 0
         case .group(let name, _, _, _), .groupRemoved(let name), .acknowledged(_, let name),
             .released(_, let name, _):
             name.count

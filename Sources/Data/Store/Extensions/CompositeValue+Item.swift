@@ -89,6 +89,14 @@ extension CompositeValue where Self: ~Copyable {
         unsafe value(of: item).pointee.encodeHead(into: &bytes)
     }
 
+    /// Exchanges the heads of two values. Each keeps its trees.
+    static func swapHeads(_ item: Item, _ other: Item) {
+        unsafe swap(&value(of: item).pointee, &value(of: other).pointee)
+        for index in 0..<treeCount {
+            withTree(index, of: item) { tree in withTree(index, of: other) { swap(&tree, &$0) } }
+        }
+    }
+
     /// An item without a key, whose trees are still empty.
     static func decodeHead(_ reader: inout ByteReader) throws(DecodeError) -> OpenItem {
         OpenItem(composite: try Self(head: &reader))

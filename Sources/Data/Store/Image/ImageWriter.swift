@@ -236,7 +236,8 @@ struct ImageWriter: ~Copyable {
         return true
     }
 
-    private static func write(
+    /// Appends an entry of a composite value.
+    static func write(
         _ tree: Int, _ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>,
         _ bytes: inout ByteBuffer
     ) {

@@ -221,7 +221,7 @@ extension StreamValue {
         change {
             $0.set(state)
         } as: { _ in
-            state.window == old.window ? nil : .window(state.window)
+            nil
         }
     }
 
@@ -241,7 +241,7 @@ extension StreamValue {
         change {
             $0.record(message, of: producer, as: id)
         } as: { _ in
-            .message(message.copied, producer: producer.copied, id)
+            nil
         }
     }
 

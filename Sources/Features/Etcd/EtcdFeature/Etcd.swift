@@ -90,6 +90,11 @@ extension Etcd {
             try tenant.configure(quota: quota, retentionSeconds: seconds)
         case .drop(let revision): try tenant.drop(at: revision)
         case .beginImport(let id): try tenant.beginImport(id)
+        case .completeCopy(let id):
+            guard context.keyspace.limits.clusterVersion >= Tenant.completeCopiesSince else {
+                throw .syntax
+            }
+            try tenant.completeCopy(id)
         case .loadPairs(let id, let pairs): try tenant.load(pairs, import: id)
         case .loadLeases(let id, let leases): try tenant.load(leases: leases, import: id)
         case .endImport(let id, let revision): try tenant.endImport(id, at: revision, now: now)

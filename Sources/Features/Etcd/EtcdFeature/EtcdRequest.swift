@@ -24,6 +24,7 @@ struct EtcdRequest {
         case configure(quota: Int?, retentionSeconds: Int64?)
         case drop(revision: Int64)
         case beginImport(Int64)
+        case completeCopy(Int64)
         case loadPairs(Int64, [Pair])
         case loadLeases(Int64, [(id: Int64, seconds: Int64)])
         case endImport(Int64, revision: Int64)
@@ -125,6 +126,7 @@ private struct Parser {
     private mutating func importStep(_ request: Request) throws(TenantError) -> EtcdRequest.Change {
         let id = try number(request, in: 1...Int64.max)
         if takes("begin", request) { return .beginImport(id) }
+        if takes("complete", request) { return .completeCopy(id) }
         if takes("end", request) {
             return .endImport(id, revision: try number(request, in: Self.revisions))
         }

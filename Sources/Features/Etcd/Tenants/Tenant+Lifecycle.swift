@@ -51,9 +51,16 @@ extension Tenant {
     /// twice, so the revision also follows the date, in microseconds, and the term in seconds.
     mutating func noteRestore(unixMilliseconds: Int64) {
         let date = min(max(0, unixMilliseconds), TenantLimits.revisionMax / 1000)
+        if isCompleteCopy {
+            revision = max(revision, history.changes[versionCount - 1]?.modified ?? 0)
+        }
         jump(to: max(revision + Self.restoreMargin, date * 1000))
         term = max(term + 1, date / 1000)
         leases.restartedAt = Leases.pending
+        if isCompleteCopy {
+            reclaimFrom = Position(revision: 0)
+            phase = .serving
+        }
         // An importer that still runs would not know which of its steps are lost.
         importID = 0
     }
@@ -69,7 +76,7 @@ extension Tenant {
 
     /// Shuts out clients and any earlier import.
     public mutating func beginImport(_ id: Int64) throws(TenantError) {
-        if id == importID {
+        if id == abs(importID) {
             guard phase == .importing else { throw .noImport }
             return
         }
@@ -81,8 +88,20 @@ extension Tenant {
 
     /// Throws unless that import may use the tenant now.
     public func checkImport(_ id: Int64) throws(TenantError) {
-        guard phase == .importing, id == importID else { throw .noImport }
+        guard phase == .importing, id == abs(importID) else { throw .noImport }
         if isClearing { throw .clearing }
+    }
+
+    /// The cluster version that introduced `completeCopy`.
+    public static let completeCopiesSince: UInt32 = 7
+
+    private var isCompleteCopy: Bool { phase == .importing && importID < 0 }
+
+    /// Records that a standby has all of the primary's tenant, and only follows its changes from now on. A restore of the
+    /// standby's backup then opens the tenant. The quota is left to the primary.
+    public mutating func completeCopy(_ id: Int64) throws(TenantError) {
+        try checkImport(id)
+        importID = -id
     }
 
     /// Replaces or deletes keys, and keeps only their last versions. Tombstones stay until the end, so that a delayed
@@ -93,7 +112,7 @@ extension Tenant {
             let added = $1.key.count + $1.value.count + TenantLimits.versionOverheadBytes
             return $0 + ($1.number == 0 ? 0 : added) - (history.current($1.key)?.bytes ?? 0)
         }
-        guard growth <= 0 || bytes + growth <= quota else { throw .noSpace }
+        guard growth <= 0 || isCompleteCopy || bytes + growth <= quota else { throw .noSpace }
         for pair in pairs {
             if let old = history.version(of: pair.key) {
                 guard old.modified <= pair.modified else { continue }
@@ -122,7 +141,7 @@ extension Tenant {
 
     /// Serves clients from a revision after the source's last change on, unless this tenant has had a later one.
     public mutating func endImport(_ id: Int64, at first: Int64, now: Int64) throws(TenantError) {
-        if phase == .serving, id == importID { return }
+        if phase == .serving, id == abs(importID) { return }
         try checkImport(id)
         jump(to: max(revision, first, (history.changes[versionCount - 1]?.modified ?? 0) + 1))
         reclaimFrom = Position(revision: 0)

@@ -39,6 +39,7 @@ public struct Tenant {
     /// The next change whose predecessor compaction may free; nil when all are freed.
     var reclaimFrom: Position?
     /// The current or last import.
+    /// It is negated by `completeCopy`.
     var importID: Int64 = 0
     /// Whether all versions and leases are being discarded.
     var isClearing = false

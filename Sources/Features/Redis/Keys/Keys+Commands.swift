@@ -1,4 +1,5 @@
 internal import Commands
+internal import RDB
 
 extension Keys {
     /// The commands on keys of any type, with the facts of Redis 7.4.
@@ -48,6 +49,11 @@ extension Keys {
         CommandSpec(
             "skein.delifsame", arity: 3, [.write, .noscript], .keyspace,
             keys: .one(.at(1, [.rm, .access, .delete])), deleteIfSame),
+        CommandSpec(
+            "skein.load", arity: 7, [.write, .denyoom, .admin, .noscript, .noMulti], .keyspace,
+            keys: .two(.at(1, [.rw, .update]), .at(2, [.rw, .delete])),
+            since: KeyTransfer.imagesSince, load
+        ).with([.charged, .followerOnly]),
         CommandSpec(
             "skein.digest", arity: 3, [.readonly, .noscript, .noMulti], .keyspace, keys: .read,
             digest),

@@ -86,6 +86,48 @@ extension Keys {
         if life > 0 { context.keyspace.setExpiry(handle, expiry) }
     }
 
+    /// `SKEIN.LOAD key staging count expiry header piece`: stores a `ValueImage` atomically. Its first `count` pieces are in the
+    /// list `staging`, which is deleted. The expiry is in milliseconds since 1970, or 0.
+    static func load(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard context.importID != 0 else {
+            return context.reply.error(CommandSpec.followerOnlyError)
+        }
+        guard let count = context.integer(request, 3), let expiry = context.integer(request, 4)
+        else { return }
+        let old = context.peek(request[1])
+        var staged: ListValue?
+        if count > 0, let handle = context.peek(request[2]),
+            context.keyspace.kind(of: handle) == .list
+        {
+            staged = context.keyspace.list(handle)
+        }
+        guard let image = try? ValueImage(header: request[5], context.keyspace.extensions),
+            staged?.count ?? 0 == count, image.fits(old, in: context.keyspace)
+        else { return context.reply.error("ERR The image does not fit the key") }
+
+        let bytes = request[5].count + request[6].count
+        guard context.mayLookAt(bytes: bytes + (staged?.logicalBytes ?? 0)) else { return }
+        var isValid = image.isValid(request[6])
+        staged?.forEach {
+            if !image.isValid($0) { isValid = false }
+            return isValid
+        }
+        guard isValid else { return context.reply.error("ERR Bad data format") }
+        // The staged pieces were charged when they arrived.
+        guard image.isWhole ? context.mayStore(bytes, at: request[1]) : context.mayAllocate(bytes)
+        else { return }
+
+        let handle = image.store(at: request[1], in: context.database, of: &context.keyspace) {
+            add in
+            staged?.forEach(add)
+            _ = add(request[6])
+        }
+        context.keyspace.setExpiry(handle, expiry > 0 ? expiry &+ context.keyspace.ahead : nil)
+        if staged != nil { context.removeTarget(request[2]) }
+        context.note(.generic, "restore", request[1])
+        context.reply.ok()
+    }
+
     /// `SKEIN.DIGEST key time`: the value's `DumpedValue.digest(at:)`, or null. Unlike DUMP, it needs no copy of the value.
     static func digest(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let time = context.integer(request, 2) else { return }

@@ -104,6 +104,13 @@ public struct DirectoryKey: Sendable {
         return new
     }
 
+    /// Whether these keys unwrap each key file that the directory at `path` has. It takes no lock, so the node may be running.
+    public static func opens(_ path: String, with keys: KeyFile) -> Bool {
+        fileNames.map { "\(path)/\($0)" }.allSatisfy {
+            access($0, F_OK) != 0 && errno == ENOENT || Wrapped(reading: $0)?.key(keys) != nil
+        }
+    }
+
     private static func isEncrypted(_ path: String) -> Bool {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         defer { close(descriptor) }

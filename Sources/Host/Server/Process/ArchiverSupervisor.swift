@@ -22,6 +22,7 @@ struct ArchiverSupervisor {
     private let token: String
     private let log: Logger
     private var running: (keeper: GatewaySupervisor, launch: Launch)?
+    private var expirations = 0
 
     /// - Parameters:
     ///   - node: the `HOST:PORT` at which this node serves clients.
@@ -35,10 +36,13 @@ struct ArchiverSupervisor {
     }
 
     /// Starts, restarts or stops the process. Never waits for it.
-    mutating func follow(_ configuration: Configuration, isHost: Bool) throws(UVError) {
+    mutating func follow(_ configuration: Configuration, isHost: Bool, _ watchdog: HelperWatchdog)
+        throws(UVError)
+    {
         let wanted = isHost ? launch(configuration) : nil
-        guard wanted != running?.launch else { return }
-        running.take()?.keeper.stop()
+        let hasExpired = exchange(&expirations, with: watchdog.expirations) != watchdog.expirations
+        guard wanted != running?.launch || hasExpired else { return }
+        running.take()?.keeper.kill()
         guard let wanted else { return }
         let keeper = try GatewaySupervisor(
             role: role.rawValue, program: program, arguments: wanted.arguments,
@@ -46,8 +50,8 @@ struct ArchiverSupervisor {
         running = (keeper, wanted)
     }
 
-    /// Tells the process to end. Call it once.
-    func stop() { running?.keeper.stop() }
+    /// Ends the process. Call it once.
+    func stop() { running?.keeper.kill() }
 
     func launch(_ configuration: Configuration) -> Launch? {
         let archive = configuration.archive
@@ -68,9 +72,8 @@ struct ArchiverSupervisor {
         _ command: [String], url: String, user: String, _ configuration: Configuration
     ) -> Launch {
         var arguments = ["archive"] + command + ["--end-with-input", "--host=\(node)"]
-        let keyFiles = [configuration.archive.keyFile, configuration.encryptionKeyFile]
-        if let file = keyFiles.first(where: { !$0.isEmpty }) {
-            arguments.append("--encryption-key-file=\(file)")
+        if !configuration.archiveKeyFile.isEmpty {
+            arguments.append("--encryption-key-file=\(configuration.archiveKeyFile)")
         }
         let usesTLS = configuration.port == 0
         if usesTLS { arguments.append("--tls") }

@@ -15,6 +15,7 @@ internal import UV
 /// `stop` or by the death of this process, tells the gateway to end, and the thread, too.
 final class GatewaySupervisor {
     private let lifeline: Int32
+    private let child = Monitor<pid_t?>(nil)
 
     /// Throws if the thread cannot be started.
     ///
@@ -34,6 +35,7 @@ final class GatewaySupervisor {
         lifeline = ends[1]
         let run = GatewayRun(
             role: role, program: program, arguments: arguments, secrets: secrets, input: ends[0],
+            child: child,
             log: log)
         do throws(UVError) {
             try Thread(name: "skein-gateway") { run.keep() }.detach()
@@ -123,6 +125,12 @@ final class GatewaySupervisor {
 
     /// Tells the gateway to end, and does not wait for it. Call it once.
     func stop() { close(lifeline) }
+
+    /// The same for a process that needs no clean shutdown, and may be frozen.
+    func kill() {
+        stop()
+        child.withLock { if let process = $0 { _ = Glibc.kill(process, SIGKILL) } }
+    }
 }
 
 /// What the thread does.
@@ -133,6 +141,8 @@ private struct GatewayRun: Sendable {
     let secrets: [String]
     /// The reading end of the pipe; the gateway's standard input.
     let input: Int32
+    /// The running process.
+    let child: Monitor<pid_t?>
     let log: Logger
 
     /// Returns when the pipe is closed.
@@ -183,6 +193,11 @@ private struct GatewayRun: Sendable {
     }
 
     private func waitForEnd(of process: pid_t) -> String {
+        child.withLock { $0 = process }
+        // Until the process is reaped, no other one can get its id and be killed in its place.
+        var details = siginfo_t()
+        while waitid(P_PID, id_t(process), &details, WEXITED | WNOWAIT) < 0, errno == EINTR {}
+        child.withLock { $0 = nil }
         var status: Int32 = 0
         while waitpid(process, &status, 0) < 0 {
             guard errno == EINTR else { return "error=\(errno)" }

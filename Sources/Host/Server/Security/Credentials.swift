@@ -19,6 +19,8 @@ struct Credentials: Sendable {
     let fingerprints: [String]
     /// `encryption-key-file`.
     let encryptionKeys: KeyFile?
+    /// Of the archive's keys; empty if their file cannot be read, which the archiver reports.
+    let archiveFingerprints: [String]
     /// What they were read from.
     let sources: Sources
 
@@ -34,16 +36,19 @@ struct Credentials: Sendable {
             let files = [peers.files, clients.files].flatMap {
                 [$0.certificate, $0.key, $0.authorities]
             }
-            versions = (files + [peers.secretFile, configuration.encryptionKeyFile]).filter {
-                !$0.isEmpty
-            }.map { path in
-                var status = stat()
-                guard stat(path, &status) == 0 else { return [] }
-                return [
-                    Int(status.st_ino), status.st_size, status.st_ctim.tv_sec,
-                    status.st_ctim.tv_nsec,
-                ]
-            }
+            versions =
+                (files + [
+                    peers.secretFile, configuration.encryptionKeyFile, configuration.archiveKeyFile,
+                ]).filter {
+                    !$0.isEmpty
+                }.map { path in
+                    var status = stat()
+                    guard stat(path, &status) == 0 else { return [] }
+                    return [
+                        Int(status.st_ino), status.st_size, status.st_ctim.tv_sec,
+                        status.st_ctim.tv_nsec,
+                    ]
+                }
         }
     }
 
@@ -56,6 +61,8 @@ struct Credentials: Sendable {
         joinTokens = secrets.map { Digest.derive("join token", from: $0).hexadecimal }
         operatorTokens = secrets.map(KeyFile.operatorToken)
         fingerprints = secrets.map(KeyFile.fingerprint)
+        archiveFingerprints =
+            (try? KeyFile(named: configuration.archiveKeyFile))?.keys.map(KeyFile.fingerprint) ?? []
         do throws(UVError) {
             if security.usesCertificates {
                 var files = TLSContext.Certificates(configuration.peerCertificates)

@@ -11,12 +11,14 @@ internal import Snapshotting
 
 /// SKEIN.ARCHIVE: what the archiver needs of a node.
 ///
-///     STATE                            [map, skip list, applied index of group 0, whether progress was ever reported]
+///     STATE                            [map, skip list, applied index of group 0, whether progress was ever reported,
+///                                      the date in milliseconds, the last request for a backup or 0]
 ///     ENTRIES group first last         [term of the entry before, committed records]; null if they are gone
 ///     APPLIED group                    the index of the last applied entry
 ///     SNAPSHOT group index             [index, term, bytes] of one that covers the index; null until it is written
 ///     READ group index term offset     a piece of its file; null if that is gone
 ///     REPORT progress                  see `ArchiveProgress`
+///     BACKUP                           asks the archiver, if it runs here, for a base backup; replies with the date
 ///
 /// None of them waits, so that all can reach other nodes through SKEIN.ASK. While the disk is read, the reply is `+PENDING`.
 extension Engine {
@@ -26,6 +28,13 @@ extension Engine {
         if let reason = context.whyNoMember { return writer.error(text: "CLUSTERDOWN \(reason)") }
         switch (request.word(1), request.count) {
         case ("state", 2): writeClusterState(to: &writer)
+        case ("backup", 2):
+            guard let last = archive?.backupRequest else {
+                return writer.error("ERR The cluster has no archive")
+            }
+            let date = context.date
+            if hostsArchiver { archive?.backupRequest = max(last + 1, date) }
+            writer.integer(date)
         case ("report", 3):
             let bytes = request.arguments[2]
             guard bytes.count <= Inquiries.requestBytesMax,
@@ -44,7 +53,7 @@ extension Engine {
             return writer.error("LOADING this node does not have the cluster map yet")
         }
         var bytes = ByteBuffer()
-        writer.array(4)
+        writer.array(6)
         map.encode(into: &bytes)
         writer.bulk(bytes.readable)
         bytes.removeAll()
@@ -52,6 +61,8 @@ extension Engine {
         writer.bulk(bytes.readable)
         writer.integer(Int64(clamping: groups.replicas[.system].state.applied))
         writer.integer(archive?.meter.progress.positions.isEmpty == false ? 1 : 0)
+        writer.integer(context.date)
+        writer.integer(archive?.backupRequest ?? 0)
     }
 
     private mutating func feedFromReplica(_ request: NodeRequest, to writer: inout ReplyWriter) {

@@ -15,6 +15,8 @@ internal import Snapshotting
 
     public var meter: ArchiveLag
     var isLagging = false
+    /// Identifies the last `SKEIN.ARCHIVE BACKUP`; 0 if there was none.
+    var backupRequest: Int64 = 0
     var logsErrorAt = Instant(nanoseconds: .min)
 
     public init(meter: ArchiveLag) { self.meter = meter }
@@ -27,16 +29,6 @@ internal import Snapshotting
 }
 
 extension Engine {
-    /// Whether the host should run the cluster's one archiver: this node leads the system group, and has applied all
-    /// that earlier leaders logged. So an outdated `archive-retention` deletes nothing.
-    public var hostsArchiver: Bool {
-        guard context.whyNoMember == nil, context.access.isCurrent, !context.isLoading,
-            groups.replicas.contains(.system), groups.replicas[.system].isLeader
-        else { return false }
-        let applied = groups.replicas[.system].state.applied
-        let term = groups.replicas[.system].core.term
-        return groups.replicas[.system].core.log.term(at: applied) == term
-    }
 
     /// Measures the archive's lag, and logs its changes. Call once a second, and with each report of the archiver.
     mutating func watchArchive(report: ArchiveProgress? = nil) {
@@ -47,7 +39,10 @@ extension Engine {
         var watch = archive ?? ArchiveWatch(meter: ArchiveLag(url: url, now: now))
         let commits = archivableCommits
         watch.meter.sample(commits, now: now)
-        if let report { watch.meter.receive(report, now: now) }
+        if let report, report.url == url {
+            watch.meter.receive(report, now: now)
+            if !report.needsOtherHost { watchdogs.archiver.confirm(now: now) }
+        }
         let lag = watch.meter.lag(at: commits, now: now)
         let isLagging = lag >= ArchiveWatch.lagMax
         if exchange(&watch.isLagging, with: isLagging) != isLagging {

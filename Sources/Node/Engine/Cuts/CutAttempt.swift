@@ -91,7 +91,7 @@ struct CutAttempt {
             deadline = context.now.boot + Self.timeout(pause: pause, context)
             ask(.hold, for: .held, &mail)
         case .held:
-            cut.time = context.now.wall
+            cut.time = context.date
             cut.positions = participants.flatMap(\.positions).sorted { $0.group < $1.group }
             ask(.confirm, for: .confirmed, &mail)
         default: outcome = .taken(cut)

@@ -82,7 +82,7 @@ struct CutLogger {
     private mutating func begin(
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext, _ mail: inout CutMail
     ) {
-        if let groups = Self.groups(replicas[.system]) {
+        if context.clusterTime != nil, let groups = Self.groups(replicas[.system]) {
             attempt = CutAttempt(
                 of: groups, guests: requesters, pause: Cuts.pause(context), replicas, &context,
                 &mail)

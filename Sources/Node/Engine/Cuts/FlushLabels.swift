@@ -21,7 +21,7 @@ struct FlushLabels {
     func isWaiting(_ session: SessionID) -> Bool { waits.contains { $0.session == session } }
 
     mutating func add(_ text: String, of session: SessionID, _ context: inout NodeContext) {
-        let label = Cut.Label(id: context.random.next(), time: context.now.wall, text: text)
+        let label = Cut.Label(id: context.random.next(), time: context.date, text: text)
         let half = Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 2)
         // A cut takes about seven round trips. The command must not time out meanwhile.
         let wait = min(

@@ -54,7 +54,7 @@ extension Groups {
             let isVain = wish.voters.contains {
                 !members.voters.contains($0)
                     && (!wanted.contains($0)
-                        || peers.isUnlinked($0, for: Self.catchUpTimeout, context))
+                        || peers.isAbsent($0, for: Self.catchUpTimeout, context))
             }
             // For each successor that is down, the change keeps an old voter: see below.
             let missing = wanted.count { !wish.voters.contains($0) && !peers.isLinked($0) }

@@ -23,6 +23,8 @@ extension Membership {
     public static let tokenKey = "token-key"
     /// The same for the fingerprints of the users that a standby has adopted from its primary.
     public static let adoptedUsersKey = "standby-users"
+    /// The same for the number of the node that should run the archiver, and the cluster version that introduced it.
+    public static let archiverHostKey = "archiver-host", archiverHostSince: UInt32 = 7
 
     // MARK: Adopting
 
@@ -48,7 +50,9 @@ extension Membership {
                     context.configuration.requirepass =
                         known.first { UserTable.hashed(password: $0) == value.span.text }
                         ?? value.span.text
-                } else if name != StandbyRecord.key, name != Self.adoptedUsersKey {
+                } else if ![StandbyRecord.key, Self.adoptedUsersKey, Self.archiverHostKey].contains(
+                    name)
+                {
                     try context.configuration.set([name, value.span.text])
                 }
             } catch {

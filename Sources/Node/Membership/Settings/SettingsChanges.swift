@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cluster
 internal import NodeCore
-internal import Settings
+public import Settings
 
 /// This node's changes of the cluster's settings that are in progress. A change is a compare-and-set on the settings' version,
 /// so the command behind it is computed again if another node's came first.
@@ -33,7 +33,7 @@ public struct SettingsChanges {
     /// At most one of them is not committed: more would only conflict with each other.
     var pending: [Pending] = []
     /// The configuration as this node's files gave it.
-    var file: Configuration
+    public var file: Configuration
     /// `acl-reset`, until the users are replaced.
     var mustReset: Bool
     /// The version in force; nil before the first map.

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Cluster
 @_spi(Admin) internal import Engine
 internal import Groups
@@ -9,7 +10,10 @@ internal import Routing
 internal import Sessions
 internal import Settings
 
-/// What SKEIN.HEALTH and INFO say about the cluster: the state of its groups, and whether it accepts writes.
+/// The definition of health: every cause for which a cluster is not healthy, as far as one node can see it.
+///
+/// SKEIN.HEALTH, INFO, the metrics and the alerts show one node's report. `skein status`, the console and the operator show
+/// `ClusterStatus`, which has the refusals and warnings of all nodes, and each replica's own word for the state of the groups.
 struct HealthReport {
     /// Why clients cannot write although their groups have leaders.
     enum Refusal: String, CaseIterable {
@@ -23,12 +27,25 @@ struct HealthReport {
     }
 
     /// Why a cluster is degraded even if all voters are up and writes are accepted.
-    enum Warning: String {
+    enum Warning: String, CaseIterable {
         case policyUnmet = "policy-unmet"
         case regionAtRisk = "region-at-risk"
         case readReplicasDegraded = "read-replicas-degraded"
         case witnessLogFilling = "witness-log-filling"
+        case diskLow = "disk-low"
+        case diskSlow = "disk-slow"
+        case diskStalled = "disk-stalled"
+        case snapshotOverdue = "snapshot-overdue"
+        case linksRelayed = "links-relayed"
+        case replicasLagging = "replicas-lagging"
+        case archiveFailing = "archive-failing"
+        case archiveLagging = "archive-lagging"
+        case standbyFailing = "standby-failing"
+        case standbyLagging = "standby-lagging"
     }
+
+    /// A standby learns only every few seconds that it is current.
+    private static let standbyLagMillisecondsMax = 20_000
 
     let cluster: ClusterHealth
     /// This node's own, and those that the leaders of groups have announced.
@@ -61,7 +78,52 @@ struct HealthReport {
         let isFilling = engine.groups.replicas.ids.data.contains {
             engine.groups.witnessLag(of: $0, engine.context)?.isCritical == true
         }
-        return isFilling ? found + [.witnessLogFilling] : found
+        if isFilling { found.append(.witnessLogFilling) }
+        if hasLaggingFollower(engine) { found.append(.replicasLagging) }
+        return found + ownWarnings(engine)
+    }
+
+    /// The warnings that a node knows first-hand, and that do not follow from the state of the groups.
+    static func ownWarnings(_ engine: borrowing Engine) -> [Warning] {
+        var found: [Warning] = []
+        if engine.context.map?.member(engine.context.id.raw)?.isDrained != true {
+            if engine.context.capacity.onDisk != .ample { found.append(.diskLow) }
+            if engine.context.capacity.disk.condition == .slow { found.append(.diskSlow) }
+            if engine.context.capacity.disk.condition == .stalled { found.append(.diskStalled) }
+            if engine.groups.isSnapshotOverdue(engine.context) { found.append(.snapshotOverdue) }
+            if !engine.context.diagnostics.host.relayedPeers.isEmpty { found.append(.linksRelayed) }
+        }
+        if let archive = InfoReport.archiveFields(engine)?.numbers {
+            if archive.contains(where: { $0 == ("failing", 1) }) { found.append(.archiveFailing) }
+            if archive.contains(where: { $0 == ("lagging", 1) }) { found.append(.archiveLagging) }
+        }
+        if let standby = InfoReport.standbyFields(engine)?.numbers {
+            let record = engine.standbyRecord
+            if !record.error.isEmpty || record.phase == .superseded {
+                found.append(.standbyFailing)
+            }
+            if standby.contains(where: { $0 == "lag_ms" && $1 >= standbyLagMillisecondsMax }) {
+                found.append(.standbyLagging)
+            }
+        }
+        return found
+    }
+
+    /// Whether a voter is up, but could not take over a group that this node leads.
+    private static func hasLaggingFollower(_ engine: borrowing Engine) -> Bool {
+        for group in engine.groups.replicas.ids {
+            // A new leader has not heard yet how far its followers have replicated.
+            guard let since = engine.groups.replicas[group].core.leadsSince,
+                engine.context.now.boot - since > .seconds(1)
+            else { continue }
+            for follower in engine.groups.replicas[group].core.followers
+            where follower.isVoter && engine.context.reaches(follower.id) {
+                if StatusReport.lag(of: follower, in: group, engine) > EngineLimits.transferLagMax {
+                    return true
+                }
+            }
+        }
+        return false
     }
 
     /// Whether a read replica is down or loading, or one of this node's is suspended.
@@ -106,6 +168,12 @@ struct HealthReport {
         var words = cluster.verdict == .unavailable ? ["groups-unavailable"] : []
         if cluster.degradedCount > 0 { words.append("groups-degraded") }
         return words + refusals.map(\.rawValue) + warnings.map(\.rawValue)
+    }
+
+    /// For INFO: `policy-unmet=0,region-at-risk=1,...`.
+    var warningFlags: String {
+        Warning.allCases.map { "\($0.rawValue)=\(warnings.contains($0) ? 1 : 0)" }.joined(
+            separator: ",")
     }
 
     /// For INFO: `import-mode=0,memory-full=1,...`.

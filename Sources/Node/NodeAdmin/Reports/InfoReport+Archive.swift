@@ -25,7 +25,7 @@ extension InfoReport {
         let problem = watch.problem(now: now)
         func seconds(_ time: Int64) -> Int { Int(time / 1000) }
         return ClusterReport.Line(
-            texts: [("url", url), ("error", problem)],
+            texts: [("url", url), ("error", problem), ("notice", progress.notice)],
             numbers: [
                 ("runs_here", engine.hostsArchiver ? 1 : 0), ("lag_ms", Int(lag.milliseconds)),
                 ("lagging", lag >= ArchiveWatch.lagMax ? 1 : 0),

@@ -17,7 +17,9 @@ extension InfoReport {
         guard engine.context.configuration.isStandby else { return nil }
         let (record, now) = (engine.standbyRecord, engine.context.now)
         let uptime = (now.boot - engine.context.diagnostics.startedAt).milliseconds
-        let lag = record.currentAt > 0 ? max(now.wall, record.currentAt) - record.currentAt : uptime
+        let lag =
+            record.currentAt > 0
+            ? max(engine.context.date, record.currentAt) - record.currentAt : uptime
         return ClusterReport.Line(
             texts: [
                 ("state", record.isPromoting ? "promoting" : "\(record.phase)"),

@@ -419,6 +419,7 @@ enum InfoReport {
             "raft_unavailable_groups:\(health.cluster.unavailableCount)",
             "raft_degraded_groups:\(health.cluster.degradedCount)",
             "raft_writes_refused:\(health.refusalFlags)",
+            "raft_health_warnings:\(health.warningFlags)",
         ]
         for group in engine.groups.replicas.ids {
             let leader =

@@ -87,8 +87,12 @@ enum StatusReport {
                     numbers: [("number", Int(group.raw))]))
         }
         if let archive = InfoReport.archiveFields(engine) {
+            let keys = engine.context.access.secrets.archiveFingerprints.joined(separator: ",")
+            let baseTime = Int(engine.archive?.meter.progress.baseTime ?? 0)
             lines.append(
-                Line(texts: [("kind", "archive")] + archive.texts, numbers: archive.numbers))
+                Line(
+                    texts: [("kind", "archive"), ("keys", keys)] + archive.texts,
+                    numbers: archive.numbers + [("last_base_ms", baseTime)]))
         }
         if let standby = InfoReport.standbyFields(engine) {
             lines.append(
@@ -109,6 +113,8 @@ enum StatusReport {
                 "loading"
             } else if engine.context.capacity.onDisk != .ample {
                 "disk-\(engine.context.capacity.onDisk)"
+            } else if engine.context.capacity.disk.condition != .ok {
+                "disk-\(engine.context.capacity.disk.condition)"
             } else if engine.groups.isSnapshotOverdue(engine.context) {
                 "snapshot-overdue"
             } else { "up" }
@@ -123,6 +129,10 @@ enum StatusReport {
             texts: [
                 ("kind", "self"), ("refusals", refusals.map(\.rawValue).joined(separator: ",")),
                 ("cluster", engine.membership.map.map(PublicID.replicationID) ?? ""),
+                (
+                    "warnings",
+                    HealthReport.ownWarnings(engine).map(\.rawValue).joined(separator: ",")
+                ),
                 ("state", state), ("reason", engine.context.whyNoMember ?? ""),
                 ("relayed", engine.context.diagnostics.host.relayedPeers.joined(separator: ",")),
                 ("file-differs", engine.membership.settings.differences.joined(separator: ",")),

@@ -39,9 +39,9 @@ public struct ArchiveLag {
         }
     }
 
-    /// Takes the archiver's report, unless it is about another archive.
+    /// Takes the archiver's report, unless it is about another archive or has no news.
     public mutating func receive(_ report: ArchiveProgress, now: Instant) {
-        guard report.url == progress.url else { return }
+        guard report.url == progress.url, !report.isStarting else { return }
         reportedAt = now
         progress.error = report.error
         // An archiver that starts while the storage is down does not know what is there.

@@ -3,6 +3,9 @@ public import Bytes
 /// What the archiver tells the nodes, with SKEIN.ARCHIVE REPORT.
 ///
 ///     url | error, each with its length first | three times | gaps | count | (group | index)..., all varints
+///     | u8 flags | notice, with its length first
+///
+/// Version 0.1 neither sends nor reads the second line.
 public struct ArchiveProgress: Equatable, Sendable {
     private static let errorBytesMax = 400
 
@@ -13,8 +16,14 @@ public struct ArchiveProgress: Equatable, Sendable {
     public var cutTime: Int64 = 0, baseTime: Int64 = 0, verifiedTime: Int64 = 0
     /// The number of periods within the archive that cannot be restored.
     public var gaps = 0
-    /// Why the archiver fails; empty if it does not.
+    /// Why new writes may not be restorable; empty if nothing is wrong.
     public var error = ""
+    /// Whether the error may be due to the archiver's process or machine.
+    public var needsOtherHost = false
+    /// The archiver has not opened the archive yet, so it does not know whether an earlier problem is over.
+    public var isStarting = false
+    /// What the operator should know although new writes are restorable; usually empty.
+    public var notice = ""
 
     public init(url: String = "") { self.url = url }
 
@@ -36,6 +45,9 @@ public struct ArchiveProgress: Equatable, Sendable {
             buffer.append(varint: UInt64(group))
             buffer.append(varint: index)
         }
+        buffer.append(UInt8(needsOtherHost ? 1 : 0) | (isStarting ? 2 : 0))
+        let text = Array(notice.utf8.prefix(Self.errorBytesMax))
+        buffer.append(lengthPrefixed: text.span)
         return buffer.copyBytes()
     }
 
@@ -43,8 +55,7 @@ public struct ArchiveProgress: Equatable, Sendable {
     public init(decoding bytes: Span<UInt8>) throws(DecodeError) {
         var reader = ByteReader(bytes)
         url = String(decoding: try reader.readLengthPrefixed().copied, as: UTF8.self)
-        let text = try reader.readLengthPrefixed().copied.prefix(Self.errorBytesMax)
-        error = String(decoding: text.map(Self.printable), as: UTF8.self)
+        error = Self.printable(try reader.readLengthPrefixed().copied)
         cutTime = try reader.readNumber()
         baseTime = try reader.readNumber()
         verifiedTime = try reader.readNumber()
@@ -53,6 +64,14 @@ public struct ArchiveProgress: Equatable, Sendable {
             let group: UInt32 = try reader.readNumber()
             positions[group] = try reader.readVarint()
         }
+        guard reader.remaining > 0 else { return }
+        let flags = try reader.read(UInt8.self)
+        (needsOtherHost, isStarting) = (flags & 1 != 0, flags & 2 != 0)
+        notice = Self.printable(try reader.readLengthPrefixed().copied)
+    }
+
+    private static func printable(_ text: [UInt8]) -> String {
+        String(decoding: text.prefix(errorBytesMax).map(printable), as: UTF8.self)
     }
 
     private static func printable(_ byte: UInt8) -> UInt8 {

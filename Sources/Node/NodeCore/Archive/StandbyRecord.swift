@@ -43,8 +43,7 @@ public struct StandbyRecord: Equatable, Sendable {
     public var source = ""
     /// Invariant: every key is as of this cut or a later one of its timeline, unless it has changed after this cut.
     public var position: Position?
-    /// When the standby last had everything that the archive had, in milliseconds since 1970; 0 for never.
-    /// After a promotion: when the archive was last known to have all of the primary's writes.
+    /// When the standby was last known to have all of the primary's writes, in milliseconds since 1970; 0 for never.
     public var currentAt: Int64 = 0
     /// Why the follower makes no progress; empty if it does.
     public var error = ""

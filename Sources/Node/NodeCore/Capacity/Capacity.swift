@@ -1,4 +1,5 @@
 public import Bytes
+internal import PeerProtocol
 public import Replication
 
 /// Free space on the WAL's disk, as reported by the host.
@@ -31,6 +32,9 @@ public struct Capacity {
     public var memory = MemoryLimits()
     /// The bytes of memory available to this process, as last announced to the peers.
     public var announcedBytes = 0
+    /// See `Hello.diskBytes`.
+    public var announcedDiskBytes = 0
+    public var disk = DiskWatch()
     /// See `Hello.isMemoryFull`.
     public var isAnnouncedFull = false
     /// See `Hello.refusesForMemory`.
@@ -61,9 +65,12 @@ public struct Capacity {
         return true
     }
 
-    /// Whether to transfer leadership to members with more space now. Rate-limited to once per `transferInterval`.
+    /// Whether the disk has space and responds promptly, as a leader's should.
+    public var isDiskHealthy: Bool { onDisk == .ample && disk.condition == .ok }
+
+    /// Whether to transfer leadership to members with a better disk now. Rate-limited to once per `transferInterval`.
     public mutating func mustTransfer(now: Instant) -> Bool {
-        guard onDisk != .ample, now >= transferAt else { return false }
+        guard !isDiskHealthy, now >= transferAt else { return false }
         transferAt = now + Self.transferInterval
         return true
     }

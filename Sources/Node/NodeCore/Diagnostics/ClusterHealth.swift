@@ -1,4 +1,5 @@
 public import Cluster
+internal import PeerProtocol
 public import Raft
 internal import Replication
 internal import Settings
@@ -27,7 +28,7 @@ public struct ClusterHealth {
         public internal(set) var state: GroupState
         /// Voters without heartbeats.
         public internal(set) var down: [NodeID]
-        /// Voters that are loading, or short of disk space.
+        /// Voters that are loading, or whose disk is slow or short of space.
         public let impaired: [NodeID]
         public let voters: [NodeID]
     }
@@ -40,8 +41,9 @@ public struct ClusterHealth {
         let reached = context.reachedNodes()
         var impaired = reached.filter {
             context.liveness.isLoading($0) || context.cluster.space(of: $0) ?? .ample != .ample
+                || context.cluster.hello(of: $0)?.disk ?? .ok != .ok
         }
-        if context.isLoading || context.capacity.onDisk != .ample { impaired.insert(context.id) }
+        if context.isLoading || !context.capacity.isDiskHealthy { impaired.insert(context.id) }
         let wanted = context.replicasWanted
         for group in [GroupID.system] + map.groups.map({ GroupID($0.id) }) {
             let voters = replicas.voters(of: group, in: map)

@@ -20,7 +20,7 @@ public struct EventLog {
         "cluster-version", "flush-requested", "flushed", "setting-changed", "users-changed",
         "change-requested", "credentials-reloaded", "repaired", "store-has-space", "store-resumed",
         "log-disk-recovered", "disk-reserve-restored", "clock-agrees", "wall-clock-corrected",
-        "peer-direct", "audit-log-resumed", "archive-caught-up", "reader-resumed",
+        "peer-direct", "audit-log-resumed", "archive-caught-up", "disk-recovered", "reader-resumed",
         "node-moved", "isolation-ended", "eviction-resumed",
     ]
     /// Warnings that are about one client, that anybody can cause, or that show keys or what a script chose to print.

@@ -1,4 +1,5 @@
 internal import Access
+internal import AccessControl
 internal import Commands
 internal import NodeCore
 internal import RESP
@@ -48,7 +49,10 @@ extension Dispatcher {
     /// Applies the restrictions of subscriptions, CLIENT PAUSE, imports and `enable-debug-command`, in that order. Returns
     /// nil if the command may proceed.
     @inline(__always)
-    func restrict(_ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext)
+    func restrict(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
+        _ context: inout NodeContext
+    )
         -> Step?
     {
         if session.subscriptions != nil, session.resp == .two, !Self.isForSubscribers(spec) {
@@ -60,7 +64,7 @@ extension Dispatcher {
         }
         if pause.isActive || context.configuration.acceptsOnlyImporter
             || session.migration.importID != nil,
-            let step = restrictByPauseOrImport(&session, spec, &context)
+            let step = restrictByPauseOrImport(&session, request, spec, &context)
         {
             return step
         }
@@ -81,7 +85,8 @@ extension Dispatcher {
 
     /// Holds a command during CLIENT PAUSE, or refuses a write because of an import. Returns nil if it may proceed.
     private func restrictByPauseOrImport(
-        _ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
+        _ context: inout NodeContext
     ) -> Step? {
         let specs =
             spec.id == Self.execID
@@ -106,6 +111,10 @@ extension Dispatcher {
         // This saves a log entry. The groups have the last word.
         case let id? where id < context.access.importID && specs.contains(where: \.changesKeys):
             error = ImportFence.endedError
+        case .some
+        where Self.isFollowerOnly(request, spec)
+            && session.login.name != Array(HostSecrets.followerUser.utf8):
+            error = CommandSpec.followerOnlyError
         // It could be served after the import has ended.
         case .some where spec.flags.contains(.blocking) && session.transaction == nil:
             error = "ERR An importer may send blocking commands only in a transaction"
@@ -114,6 +123,15 @@ extension Dispatcher {
         let step = refuse(&session, spec, error, &context)
         if case .done = step, spec.id == Self.execID { session.endTransaction() }
         return step
+    }
+
+    /// Looks into SKEIN.ONCE, too.
+    private static func isFollowerOnly(_ request: Request, _ spec: CommandSpec) -> Bool {
+        guard spec.id == CommandTable.onceID else { return spec.traits.contains(.followerOnly) }
+        for inner in CommandTable.all where inner.traits.contains(.followerOnly) {
+            if request.matches(CommandTable.onceCommandStart, inner.name) { return true }
+        }
+        return false
     }
 
     /// Whether `enable-debug-command` allows DEBUG on this connection.

@@ -142,7 +142,7 @@ struct Dispatcher: ~Copyable {
         if case .node(.tag) = spec.scope { return tag(&session, request, spec, &context) }
         noteActivity(of: &session, spec, context)
         if let step = authorize(&session, request, spec, &context) { return step }
-        if let step = restrict(&session, spec, &context) { return step }
+        if let step = restrict(&session, request, spec, &context) { return step }
         if spec.id == CommandTable.onceID {
             return executeOnce(&session, request, spec, &router, &reads, &context)
         }

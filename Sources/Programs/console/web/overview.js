@@ -40,13 +40,13 @@ function storage(nodes) {
       latency(storage.load_p99 || undefined)])));
 }
 
-function archive({url, node, lag_ms: lag, lagging, warning, gaps, last_cut_time: cut, last_base_time: base, last_verified_time: verified}) {
+export function archive({url, node, lag_ms: lag, lagging, warning, notice, gaps, last_cut_time: cut, last_base_time: base, last_verified_time: verified}) {
   const state = lagging ? "lagging" : warning ? "failing" : cut ? "ok" : "starting";
   const when = time => time ? moment(time) : "–";
   return card("Archive", {key: "archive", class: "archive", note: node && `archiver on ${node}`},
     table(["Location~", "State", "Lag#", "Newest point", "Base backup~", "Verified~", "Gaps#~"], [[
       h("span.wrap", url), badge(state, tone(state === "ok" ? "healthy" : "degraded")), lag ? duration(lag) : "none", when(cut), when(base), when(verified), gaps]]),
-    warning && h("small", `${capitalized(warning)}.`));
+    (warning ?? notice) && h("small", `${capitalized(warning ?? notice)}.`));
 }
 
 function attention(groups) {
@@ -86,6 +86,7 @@ export function overview([range]) {
   metrics.every(1000);
   return [
     verdict(),
+    report?.remedies.length > 0 && card("Next steps", {key: "remedies"}, report.remedies.map(text => h("p.note", `${text}.`))),
     card("Nodes", {key: "nodes", note: report && plural(report.group_count, "group")}, shown(status, nodes)),
     report?.groups_needing_attention.length > 0 && attention(report.groups_needing_attention),
     report?.archive && archive(report.archive),

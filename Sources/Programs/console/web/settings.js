@@ -1,9 +1,10 @@
 // Backups and directives.
 
 import {ask, backUp, operationList, running, toast} from "./actions.js";
-import {Source, changed, request} from "./api.js";
+import {Source, changed, request, status} from "./api.js";
 import {badge, button, card, empty, h, segments, shown, table} from "./dom.js";
 import {size} from "./format.js";
+import {archive} from "./overview.js";
 
 const directives = new Source("admin/settings?describe=1"), backups = new Source("admin/backups");
 const SCOPES = {cluster: "cluster", node: "per node", restart: "at restart"};
@@ -61,9 +62,11 @@ export function backupPage() {
   if (wasBackingUp && !isBackingUp) backups.refresh();
   wasBackingUp = isBackingUp;
   backups.every(30000);
+  const archived = status.value?.archive;
   return [
-    card("On this node", {note: "in its backup-dir", tools: backups.error?.status !== 403 && button("Back up now", backUp, "primary", {disabled: isBackingUp || !backups.value})},
-      shown(backups, report => !report.backups.length ? empty("No backups yet", "A backup holds all keys as of one moment. skein restore makes a cluster of it.")
+    archived && archive(archived),
+    card("On this node", {key: "backups", note: "in its backup-dir", tools: backups.error?.status !== 403 && button("Back up now", backUp, "primary", {disabled: isBackingUp || !backups.value})},
+      shown(backups, report => !report.backups.length ? empty(archived ? "No full backups on this node" : "No backups yet", "A backup holds all keys as of one moment. skein restore makes a cluster of it.")
         : table(["Taken", "Keys#", "Size#", "Folder~"], report.backups.map(backup => [
           new Date(1000 * backup.time).toLocaleString([], {dateStyle: "medium", timeStyle: "short"}), backup.keys.toLocaleString(), size(backup.bytes),
           h("span.code.cell", backup.path)]))),

@@ -1,3 +1,6 @@
+internal import Bytes
+internal import Snapshot
+
 /// What an archive holds as of one manifest.
 public struct Catalog: Equatable, Sendable {
     /// Oldest first, with gaps between them. Only the last one grows, and only it may lack a backup.
@@ -18,6 +21,40 @@ public struct Catalog: Equatable, Sendable {
     public var objects: [String] {
         timelines.flatMap(\.groups).flatMap(\.bases).flatMap(\.parts)
             + timelines.flatMap(\.chunks).map(\.name)
+    }
+
+    /// The objects from which the last state is restored.
+    public var latestObjects: [String] {
+        guard let latest, let plan = latest.timeline.plan(for: latest.cut) else { return [] }
+        return plan.steps.flatMap { $0.base?.parts ?? [] } + plan.chunks.map(\.name)
+    }
+
+    /// The catalog with another copy of a base in place of the one at the same position. Throws if there is none.
+    public func replacing(_ base: ArchivedBase, in timeline: UInt64) throws(ArchiveError) -> Catalog
+    {
+        var next = try applying(.claim)
+        let at = try place(of: timeline)
+        guard let group = timelines[at].groups.place(of: base.id.group),
+            let old = timelines[at].groups[group].bases.firstIndex(where: { $0.id == base.id })
+        else { throw .refused("the archive has no base \(base.id)") }
+        next.timelines[at].groups[group].bases[old] = base
+        return next
+    }
+
+    /// Checks that the first and the last cut of each timeline can be reached. O(chunks).
+    public func checkInvariants() {
+        for timeline in timelines {
+            invariant(
+                (timeline.newest == nil) == timeline.backups.isEmpty,
+                "a timeline has cuts without a backup")
+            invariant(
+                timeline.newest != nil || timeline.id == timelines.last?.id,
+                "a closed timeline has no backup")
+            for cut in [timeline.backups.first, timeline.newest].compactMap({ $0 }) {
+                invariant(
+                    timeline.plan(for: cut) != nil, "the catalog offers a cut that it cannot reach")
+            }
+        }
     }
 
     /// Returns the catalog after a change. Throws if the change does not fit.
@@ -97,7 +134,7 @@ public struct Promotion: Equatable, Sendable {
     }
 }
 
-/// The state of scheduled verification. Times are those of the latest cut then, in milliseconds since 1970, or 0.
+/// The state of scheduled verification. Times are those as of which the archive was then complete, in milliseconds since 1970, or 0.
 public struct VerificationRecord: Equatable, Sendable {
     public var attempted: Int64 = 0
     public var succeeded: Int64 = 0

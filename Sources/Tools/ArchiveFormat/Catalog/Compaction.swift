@@ -2,11 +2,11 @@
 /// Only those of one level are, which limits how often an entry is rewritten.
 extension Timeline {
     /// Consecutive chunks that should become one; nil if there are none.
-    public var chunksToCompact: [ChunkSummary]? {
+    public func chunksToCompact(isDamaged: (String) -> Bool) -> [ChunkSummary]? {
         var start = 0
         for (at, chunk) in chunks.enumerated() {
-            if chunk.bytes >= ArchiveLimits.smallChunkBytes {
-                // The chunks before a large one get no more neighbors.
+            if chunk.bytes >= ArchiveLimits.smallChunkBytes || isDamaged(chunk.name) {
+                // The chunks before a large or damaged one get no more neighbors.
                 if at - start > 1 { return Array(chunks[start..<at]) }
                 start = at + 1
             } else if chunk.level != chunks[start].level {

@@ -9,6 +9,10 @@ public struct Retention: Sendable {
     public var windowMilliseconds: Int64
     /// So many backups stay, with all that follows them, however old they are. At least 1.
     public var backupsMin: Int
+    /// Backups that are closer together count as one for `backupsMin`, so that a burst of them displaces no history.
+    public var spacingMilliseconds: Int64 = 0
+    /// Whether the last backup that has passed a verification must stay, or all if none has.
+    public var keepsVerified = false
     /// The time between two backups counts as this much at most. So a clock that jumps ahead cannot expire the whole window.
     private let stepMillisecondsMax: Int64
 
@@ -39,7 +43,19 @@ public struct Retention: Sendable {
             later = backup.neededUntil
             kept += 1
         }
-        let expired = backups.count - max(kept, backupsMin)
+        let times = catalog.timelines.flatMap(\.backups).map(\.time)
+        var counted: [Int] = []
+        for at in times.indices.reversed() {
+            if let next = counted.last, abs(times[next] - times[at]) < spacingMilliseconds {
+                continue
+            }
+            counted.append(at)
+        }
+        var expired = min(backups.count - kept, counted.dropFirst(backupsMin - 1).first ?? 0)
+        if keepsVerified {
+            let verified = times.lastIndex { $0 <= catalog.verification.succeeded }
+            expired = min(expired, verified ?? 0)
+        }
         guard expired > 0 else { return nil }
         return .expire(timeline: backups[expired].timeline, before: backups[expired].sequence)
     }

@@ -1,13 +1,16 @@
 public import Cluster
 public import PeerProtocol
 public import Raft
-internal import Snapshot
+public import Snapshot
 
 /// An unbroken stretch of a cluster's history. It needs nothing from other timelines.
 ///
 /// Bases are taken in rounds, one group after the other. A *backup* is the first cut at which each group has a base of
 /// that round. Every cut from the first backup to `newest` can be restored.
 public struct Timeline: Equatable, Sendable {
+    /// The `reason` of a timeline that may lack writes which the one before it has.
+    public static let setBackReason = "the cluster was set back to an earlier state"
+
     /// From 1, ascending.
     public var id: UInt64
     /// Why the previous timeline ended; empty for an archive's first.
@@ -48,15 +51,25 @@ extension Timeline {
     /// Nil if the timeline holds nothing of it.
     public func group(_ id: GroupID) -> ArchivedGroup? { groups.first { $0.id == id } }
 
+    /// The timeline as if it did not have this base.
+    public func without(base id: SnapshotID) -> Timeline {
+        var rest = self
+        if let at = groups.place(of: id.group) { rest.groups[at].bases.removeAll { $0.id == id } }
+        return rest
+    }
+
     /// The times that can be restored, in milliseconds since 1970; nil until there is a backup.
     public var times: ClosedRange<Int64>? {
         guard let first = backups.first, let newest, first.time <= newest.time else { return nil }
         return first.time...newest.time
     }
 
+    /// The groups that have not been merged into others.
+    public var liveGroups: [ArchivedGroup] { groups.filter { $0.successor == nil } }
+
     /// The groups that the backup in progress is waiting for.
     public var groupsLackingBases: [ArchivedGroup] {
-        groups.filter { isBackingUp && $0.successor == nil && !$0.hasFreshBase(upTo: .max) }
+        liveGroups.filter { isBackingUp && !$0.hasFreshBase(upTo: .max) }
     }
 
     /// Whether a round of bases should begin. An idle cluster needs none.

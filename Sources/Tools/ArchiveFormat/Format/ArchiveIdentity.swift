@@ -51,8 +51,17 @@ public struct ArchiveIdentity: Equatable, Sendable {
         IntegerText.hexadecimal(map.clusterID.high) + IntegerText.hexadecimal(map.clusterID.low)
     }
 
-    /// Throws if the archive is encrypted, and none of the operator's keys opens it.
+    /// Whether both are of the same archive, perhaps with different keys.
+    public func isSameArchive(as other: ArchiveIdentity) -> Bool { id == other.id }
+
+    /// Throws unless one of the operator's keys opens the archive, or there are none and it is not encrypted.
     public func envelope(keys: [[UInt8]]) throws(ArchiveError) -> Envelope {
+        // Only the key proves who wrote the archive.
+        guard isEncrypted || keys.isEmpty else {
+            throw .refused(
+                "the archive is not encrypted, although a key was given, so anybody with access to the storage may have written it. If that is intended, leave out the key, or set archive-key-file none"
+            )
+        }
         let key = keys.compactMap(unwrap).first
         guard key != nil || !isEncrypted else {
             throw .refused(
@@ -63,23 +72,25 @@ public struct ArchiveIdentity: Equatable, Sendable {
         return Envelope(archive: id, key: key)
     }
 
-    /// The identity that exactly `keys` open; nil if that is this one, or if the archive is not encrypted.
-    public func rewrapping(_ envelope: Envelope, with keys: [[UInt8]], seed: [UInt8])
-        -> ArchiveIdentity?
-    {
-        let opened = keys.compactMap(unwrap)
-        guard let key = envelope.key, !keys.isEmpty,
-            opened.count < max(keys.count, wrappedKeys.count)
-        else {
-            return nil
-        }
+    /// The identity that all of `keys` open; nil if that is this one, or if the archive is not encrypted.
+    ///
+    /// - Parameter dropsOthers: whether all other keys must cease to open it.
+    public func rewrapping(
+        _ envelope: Envelope, with keys: [[UInt8]], dropsOthers: Bool, seed: [UInt8]
+    ) -> ArchiveIdentity? {
+        guard let key = envelope.key, !keys.isEmpty else { return nil }
         var identity = self
-        identity.wrap(key, with: keys, seed: seed)
-        return identity
+        if dropsOthers, keys.compactMap(unwrap).count < wrappedKeys.count {
+            identity.wrappedKeys = []
+        }
+        identity.wrap(key, with: keys.filter { identity.unwrap(with: $0) == nil }, seed: seed)
+        invariant(
+            keys.allSatisfy { identity.unwrap(with: $0) == key },
+            "a rewrapped archive does not open")
+        return identity == self ? nil : identity
     }
 
     private mutating func wrap(_ archiveKey: [UInt8], with keys: [[UInt8]], seed: [UInt8]) {
-        wrappedKeys = []
         for key in keys {
             var bytes = ByteBuffer()
             cipher(key, seed: seed).append(sealing: archiveKey.span, number: 0, to: &bytes)

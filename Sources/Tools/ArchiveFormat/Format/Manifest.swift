@@ -5,9 +5,13 @@
 //     chunks/CLAIM-RANDOM     entries and cuts (`Chunk`)
 //     bases/CLAIM-RANDOM      a part of a snapshot's file
 //     head                    the number of a recent manifest, so that the loss of the last ones is noticed
-//     heartbeat               when an idle cluster last had nothing to add (`Heartbeat`); optional
+//     heartbeat               when an idle cluster last had nothing to add (`Heartbeat`)
+//     identity-copy           these two stand in if `identity` or the last checkpoint is lost
+//     checkpoint-copy
+//     damage                  the objects that were found damaged (`DamageList`)
+//     retention               the retention in force, and a shorter one that is pending (`RetentionRecord`)
 //
-// Numbers have 16 hexadecimal digits. All objects but the first are in an `Envelope`.
+// Numbers have 16 hexadecimal digits. All objects but the identity are in an `Envelope`. The last five may be absent.
 //
 // Invariants:
 // A1 An object is durable before a manifest names it, and never changes. So a crash leaves only unnamed objects behind.
@@ -16,6 +20,7 @@
 // A3 A writer begins with a manifest whose number is its *claim*, and adds only objects that bear this claim. So an object of
 //    an earlier claim that the catalog lacks will never be named, and can be deleted without trust in any clock.
 // A4 The last checkpoint and the manifests after it are never deleted. Nothing follows a promotion.
+// A5 If manifests are lost, the chain continues with a checkpoint above all numbers that were used.
 
 internal import Bytes
 
@@ -45,18 +50,22 @@ public struct Manifest: Equatable, Sendable {
 }
 
 extension Manifest {
-    /// The manifest that records a change, given the `catalog` that results from it.
-    public init(after last: Link, _ change: CatalogChange, catalog: Catalog, nonce: UInt64) {
+    /// The manifest that records a change, given the `catalog` that results from it. Without a change it is a checkpoint.
+    public init(after last: Link, _ change: CatalogChange?, catalog: Catalog, nonce: UInt64) {
         var link = last
         link.number += 1
         link.nonce = nonce
         // Large catalogs are written less often, which keeps the cost of a change constant.
         let chunks = catalog.timelines.reduce(0) { $0 + $1.chunks.count }
-        let isCheckpoint = last.number == 0 || link.number - last.checkpoint >= 64 + chunks / 256
-        if isCheckpoint { link.checkpoint = link.number }
-        self.init(
-            link: link, previous: last.nonce,
-            contents: isCheckpoint ? .checkpoint(catalog) : .change(change))
+        // A promotion must not depend on earlier manifests: if it were lost, a second one could follow.
+        if let change, last.number > 0, link.number - last.checkpoint < 64 + chunks / 256,
+            catalog.promotion == nil
+        {
+            self.init(link: link, previous: last.nonce, contents: .change(change))
+        } else {
+            link.checkpoint = link.number
+            self.init(link: link, previous: last.nonce, contents: .checkpoint(catalog))
+        }
     }
 }
 
@@ -68,8 +77,20 @@ public enum ArchiveFolder: String, CaseIterable, Sendable {
 
     /// The objects that are in no folder.
     public static let identity = "identity", head = "head", heartbeat = "heartbeat"
+    /// Version 0.1 ignores these.
+    public static let identityCopy = "identity-copy", checkpointCopy = "checkpoint-copy",
+        damage = "damage", retention = "retention"
     /// These tell whether the cluster that writes the archive is still running. No restore needs them.
     public static let owner = "owner", challenge = "challenge"
+
+    /// Whether an archive uses this name at its top level.
+    public static func isReserved(_ name: String) -> Bool {
+        Self(rawValue: name + "/") != nil
+            || [
+                identity, identityCopy, head, heartbeat, checkpointCopy, damage, retention, owner,
+                challenge,
+            ].contains(name)
+    }
 
     /// The name of a manifest, or with `random` that of an object under a claim.
     public func name(_ number: UInt64, random: UInt64? = nil) -> String {

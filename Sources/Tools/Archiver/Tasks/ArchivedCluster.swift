@@ -18,6 +18,10 @@ public protocol ArchivedCluster {
     func requestCut() throws
     /// Whether most nodes of each group reply, and all that do find that the archive at `url` has all their writes.
     func isArchived(_ groups: [GroupID], at url: String) throws -> Bool
+    /// By the name of each node that can host the archiver, the fingerprints in its key file, with the one in use first. Nil for
+    /// a node that does not reply.
+    func keyFingerprints() throws -> [String: [String]?]
+
     func report(_ progress: ArchiveProgress) throws
 }
 
@@ -29,14 +33,21 @@ public struct ClusterFacts {
     var systemIndex: LogIndex
     /// Whether an archive is known to exist at `archive-url`.
     var hasArchive: Bool
+    /// The date that a majority of the nodes agrees on, in milliseconds since 1970.
+    var date: Int64
+    /// When an operator last asked for a base backup, in the same terms; 0 for never.
+    var backupRequest: Int64
 
     public init(
-        map: ClusterMap, skipList: [CommandPosition], systemIndex: LogIndex, hasArchive: Bool
+        map: ClusterMap, skipList: [CommandPosition], systemIndex: LogIndex, hasArchive: Bool,
+        date: Int64, backupRequest: Int64 = 0
     ) {
         self.map = map
         self.skipList = skipList
         self.systemIndex = systemIndex
         self.hasArchive = hasArchive
+        self.date = date
+        self.backupRequest = backupRequest
     }
 }
 

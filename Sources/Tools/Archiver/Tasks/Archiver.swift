@@ -1,10 +1,12 @@
 public import ArchiveFormat
 internal import Cluster
+internal import DataFiles
 internal import Glibc
 internal import NodeCore
-internal import ObjectStorage
+public import ObjectStorage
 internal import Raft
 internal import Snapshot
+internal import ToolSupport
 internal import UV
 
 /// One of the archiver's duties. It has a thread of its own, and lives as long as its `ArchiveWriter`.
@@ -23,215 +25,253 @@ public final class Archiver: Sendable {
     /// What the `archive-` directives say.
     public struct Schedule: Sendable {
         let baseMilliseconds, verifyMilliseconds: Int64
-        let retention: Retention
+        private(set) var retention: Retention
 
         public init(baseMilliseconds: Int64, verifyMilliseconds: Int64, retention: Retention) {
             self.baseMilliseconds = baseMilliseconds
             self.verifyMilliseconds = verifyMilliseconds
             self.retention = retention
+            self.retention.spacingMilliseconds = baseMilliseconds / 2
+            self.retention.keepsVerified = verifyMilliseconds > 0
         }
     }
+
+    /// The archiver's access to everything outside it.
+    public struct Environment: Sendable {
+        let connect: @Sendable () -> any ArchivedCluster
+        let openStore: @Sendable () throws -> any ObjectStore
+        let readKeys: @Sendable () throws -> [[UInt8]]
+        let verify: @Sendable (ArchiveReader) throws -> [String]
+        var runtime: any ArchiveRuntime = SystemRuntime()
+
+        /// - Parameters:
+        ///   - connect: called once for each task.
+        ///   - readKeys: reads the operator's key file; empty without encryption.
+        ///   - verify: replays the archive, and returns the problems.
+        public init(
+            connect: @escaping @Sendable () -> any ArchivedCluster,
+            openStore: @escaping @Sendable () throws -> any ObjectStore,
+            readKeys: @escaping @Sendable () throws -> [[UInt8]],
+            verify: @escaping @Sendable (ArchiveReader) throws -> [String]
+        ) {
+            self.connect = connect
+            self.openStore = openStore
+            self.readKeys = readKeys
+            self.verify = verify
+        }
+    }
+
+    /// The archiver's threads. If several fail, the first one's error is reported.
+    enum Duty: String, CaseIterable {
+        case logs, keys, owner, heartbeat, bases, scrubbing, pruning, verification
+
+        /// Whether its failure means that nothing can be archived from this machine.
+        fileprivate var isEssential: Bool { [.logs, .owner, .heartbeat].contains(self) }
+    }
+
+    /// Does the next piece of a duty's work, and returns how many milliseconds to wait before the one after it.
+    typealias Worker = () -> Int64
 
     private struct State {
         var writer: ArchiveWriter?
         var progress: ArchiveProgress
-        /// By thread.
-        var failures: [String: (text: String, since: Int64)] = [:]
+        var failures: [Duty: (error: any Error, since: Int64)] = [:]
     }
 
     /// Shorter failures, as during an election, are not reported.
     private static let failureMilliseconds: Int64 = 3000
-    private static let retryMilliseconds: Int64 = 500
+    static let retryMilliseconds: Int64 = 500
 
-    private let url: String
+    let url: String
+    let environment: Environment
+    let storageWatch: StorageWatch
     private let schedule: Schedule
-    private let connect: @Sendable () -> any ArchivedCluster
-    private let readKeys: @Sendable () throws -> [[UInt8]]
-    private let verify: @Sendable (ArchiveReader) throws -> [String]
     private let state: Monitor<State>
 
-    /// - Parameters:
-    ///   - connect: called once for each thread.
-    ///   - readKeys: reads the operator's key file; empty without encryption.
-    ///   - verify: replays the archive, and returns the problems.
-    public init(
-        url: String, _ schedule: Schedule, connect: @escaping @Sendable () -> any ArchivedCluster,
-        readKeys: @escaping @Sendable () throws -> [[UInt8]],
-        verify: @escaping @Sendable (ArchiveReader) throws -> [String]
-    ) {
+    public init(url: String, _ schedule: Schedule, _ environment: Environment) {
         self.url = url
         self.schedule = schedule
-        self.connect = connect
-        self.readKeys = readKeys
-        self.verify = verify
-        state = Monitor(State(progress: ArchiveProgress(url: url)))
+        self.environment = environment
+        storageWatch = StorageWatch(environment.runtime)
+        var progress = ArchiveProgress(url: url)
+        progress.isStarting = true
+        state = Monitor(State(progress: progress))
     }
 
     /// Runs until the process ends. Throws only if it cannot start its threads.
     public func run() throws -> Never {
-        try start("bases", everyMilliseconds: 100) { [self] in
-            BaseCopier($0, connect(), intervalMilliseconds: schedule.baseMilliseconds)
+        for duty in Duty.allCases {
+            try Thread(name: duty.rawValue) { [self] in
+                let step = worker(for: duty)
+                while true { environment.runtime.sleep(milliseconds: step()) }
+            }.detach()
         }
-        try start("pruning", everyMilliseconds: 250) { [self] in Pruner($0, schedule.retention) }
-        try start("keys", everyMilliseconds: 1000) { [self] in KeyRotation($0, readKeys: readKeys) }
-        try start("presence", everyMilliseconds: 10_000) { PresenceCheck(writer: $0) }
-        try start("owner", everyMilliseconds: OwnerResponder.intervalMilliseconds) { [self] in
-            OwnerResponder(writer: $0, cluster: connect())
-        }
-        try start("heartbeat", everyMilliseconds: 10_000) { [self] in
-            Heartbeat(writer: $0, cluster: connect(), url: url)
-        }
-        try start("verification", everyMilliseconds: 1000) { [self] in
-            ScheduledVerification(
-                writer: $0, intervalMilliseconds: schedule.verifyMilliseconds, verify: verify)
-        }
-        try Thread(name: "reports") { [self] in sendReports() }.detach()
-        copyLogs()
-    }
-
-    // MARK: The writer
-
-    private func copyLogs() -> Never {
-        let cluster = connect()
-        var probe = OwnerProbe()
-        var defeats = 0
-        var isSuperseded = false
-        while true {
-            do {
-                if isSuperseded {
-                    isSuperseded = false
-                    defeats += 1
-                    try waitForOtherWriter(of: cluster, defeats: defeats)
-                }
-                try copyLogs(of: cluster, &probe)
-            } catch {
-                isSuperseded = error as? ArchiveError == .superseded
-                note(isSuperseded ? nil : error, in: "archive")
-                pause(milliseconds: Self.retryMilliseconds)
-            }
-        }
-    }
-
-    /// Claims the archive, and copies until the writer or its storage fails.
-    private func copyLogs(of cluster: any ArchivedCluster, _ probe: inout OwnerProbe) throws {
-        let facts = try cluster.facts()
-        // A standby that starts first would take the place from its primary.
-        guard facts.map.settings.values["standby-of"] != Array(url.utf8) else {
-            throw ArchiveError.refused(
-                "archive-url is the same as standby-of; unset it with CONFIG SET")
-        }
-        let writer = try ArchiveWriter(
-            ObjectStores.open(url), of: facts.map, keys: readKeys(), mayCreate: !facts.hasArchive,
-            systemIndex: facts.systemIndex
-        ) { objects in
-            let processes = try cluster.processes()
-            try probe.check(objects, processes: processes)
-            return ArchiveOwner(processes: processes)
-        }
-        defer { writer.close() }
-        state.update { $0.writer = writer }
-        var copier = LogCopier(writer, cluster)
-        while true {
-            show(try writer.catalog)
-            do {
-                let hasMore = try copier.step(now: Self.now)
-                note(nil, in: "archive")
-                if !hasMore { pause(milliseconds: 100) }
-            } catch  where !(error is ArchiveError) {
-                note(error, in: "archive")
-                pause(milliseconds: 100)
-            }
-        }
-    }
-
-    /// Of two archivers, the one that was fenced stays out until the other falls silent. A large base takes long without a
-    /// manifest, so it waits longer each time during a backup, up to an hour.
-    private func waitForOtherWriter(of cluster: any ArchivedCluster, defeats: Int) throws {
-        var archive = try ArchiveReader(url: url, keys: readKeys())
-        var changedAt = Self.now
-        while true {
-            // The progress of a copy says nothing about this cluster's writes.
-            if try archive.objects.readOwner().isForeign(to: cluster.processes()) { return }
-            show(archive.catalog)
-            let isBackingUp = archive.catalog.timelines.last?.isBackingUp ?? false
-            if Self.now - changedAt >= Int64(1000) << min(isBackingUp ? defeats : 1, 12) { return }
-            pause(milliseconds: Self.retryMilliseconds)
-            if try archive.refresh() { changedAt = Self.now }
-        }
-    }
-
-    /// Starts a thread that runs a new task for each writer.
-    private func start(
-        _ name: String, everyMilliseconds interval: Int64,
-        _ makeTask: @escaping @Sendable (ArchiveWriter) -> any ArchiverTask
-    ) throws {
-        try Thread(name: name) { [self] in
-            var last: ArchiveWriter?
-            while let writer = state.wait(for: { $0.writer === last ? nil : $0.writer }) {
-                last = writer
-                var task = makeTask(writer)
-                var backoff = Self.retryMilliseconds
-                while writer.isOpen {
-                    do {
-                        let hasMore = try task.step(now: Self.now)
-                        note(nil, in: name)
-                        backoff = Self.retryMilliseconds
-                        if !hasMore { pause(milliseconds: interval) }
-                    } catch {
-                        note(error, in: name)
-                        pause(milliseconds: backoff)
-                        backoff = min(2 * backoff, 4000)
-                    }
-                }
-                note(nil, in: name)
-            }
-        }.detach()
-    }
-
-    // MARK: Reports
-
-    private func show(_ catalog: Catalog) {
-        var progress = ArchiveProgress(url: url)
-        if let latest = catalog.latest {
-            for entry in latest.cut.positions { progress.positions[entry.group.raw] = entry.index }
-            progress.cutTime = latest.cut.time
-            progress.baseTime = latest.timeline.backups.last?.time ?? 0
-        }
-        progress.verifiedTime = catalog.verification.succeeded
-        progress.gaps = max(0, catalog.timelines.count - 1)
-        if schedule.verifyMilliseconds > 0 { progress.error = catalog.verification.problem }
-        if state.withLock({ $0.progress != progress }) { state.update { $0.progress = progress } }
-    }
-
-    private func note(_ error: (any Error)?, in thread: String) {
-        state.withLock { state in
-            let since = state.failures[thread]?.since ?? Self.now
-            state.failures[thread] = error.map { ("\($0)", since) }
-        }
-    }
-
-    /// After each change, and every second. It never waits for the storage.
-    private func sendReports() {
-        let cluster = connect()
-        var shown = ArchiveProgress(url: url)
+        // After each change, and every second. This thread never waits for the storage.
+        let cluster = environment.connect()
+        var shown: ArchiveProgress?
         while true {
             let deadline = monotonicNanoseconds() + 1_000_000_000
-            let changed = state.wait(deadline: deadline) {
-                $0.progress == shown ? nil : $0.progress
-            }
-            shown = changed ?? shown
-            let lasting = state.withLock { $0.failures }.values.filter {
-                Self.now - $0.since >= Self.failureMilliseconds
-            }
-            var report = shown
-            if let failure = lasting.max(by: { $0.since < $1.since }) {
-                report.error = failure.text
-            }
+            shown =
+                state.wait(deadline: deadline) { $0.progress == shown ? nil : $0.progress } ?? shown
             try? cluster.report(report)
         }
     }
 
-    static var now: Int64 { Int64(monotonicNanoseconds() / 1_000_000) }
+    // MARK: Workers
 
-    private func pause(milliseconds: Int64) { usleep(UInt32(milliseconds * 1000)) }
+    func worker(for duty: Duty) -> Worker {
+        let (cluster, readKeys, schedule, url) = (
+            environment.connect(), environment.readKeys, schedule, url
+        )
+        switch duty {
+        case .logs: return WriterLoop(self, cluster).step
+        case .keys:
+            return worker(duty, every: 1000) { KeyRotation($0, cluster, readKeys: readKeys) }
+        case .owner:
+            return worker(duty, every: OwnerResponder.intervalMilliseconds) {
+                OwnerResponder(writer: $0, cluster: cluster)
+            }
+        case .heartbeat:
+            return worker(duty, every: 1000) { Heartbeat(writer: $0, cluster: cluster, url: url) }
+        case .bases:
+            return worker(duty, every: 100) {
+                BaseCopier($0, cluster, intervalMilliseconds: schedule.baseMilliseconds)
+            }
+        case .scrubbing: return worker(duty, every: 1000) { Scrubber($0, readKeys: readKeys) }
+        case .pruning: return worker(duty, every: 250) { Pruner($0, cluster, schedule) }
+        case .verification:
+            return worker(duty, every: 1000) { [verify = environment.verify] in
+                ScheduledVerification(
+                    writer: $0, intervalMilliseconds: schedule.verifyMilliseconds,
+                    readKeys: readKeys, verify: verify)
+            }
+        }
+    }
+
+    /// Runs a new task for each writer.
+    private func worker(
+        _ duty: Duty, every milliseconds: Int64,
+        _ makeTask: @escaping (ArchiveWriter) -> any ArchiverTask
+    ) -> Worker {
+        var running: (writer: ArchiveWriter, task: any ArchiverTask)?
+        var backoff = Self.retryMilliseconds
+        return { [self] in
+            guard let writer = state.withLock({ $0.writer }), writer.isOpen else { return 100 }
+            if running?.writer !== writer { running = (writer, makeTask(writer)) }
+            do {
+                let hasMore = try running?.task.step(now: environment.runtime.now) ?? false
+                note(nil, in: duty)
+                backoff = Self.retryMilliseconds
+                return hasMore ? 0 : milliseconds
+            } catch {
+                note(error, in: duty)
+                return exchange(&backoff, with: min(2 * backoff, 4000))
+            }
+        }
+    }
+
+    /// Lets the other duties work with a new writer.
+    func adopt(_ writer: ArchiveWriter) { state.withLock { $0.writer = writer } }
+
+    // MARK: Reports
+
+    /// Records whether a duty's last step has failed. Losing the archive to another archiver is no failure.
+    func note(_ error: (any Error)?, in duty: Duty) {
+        let now = environment.runtime.now
+        state.withLock { state in
+            let since = state.failures[duty]?.since ?? now
+            state.failures[duty] =
+                error as? ArchiveError == .superseded ? nil : error.map { ($0, since) }
+        }
+    }
+
+    /// Whether some duty has failed because the storage is full.
+    var isOutOfSpace: Bool {
+        state.withLock { $0.failures.values.contains { Self.isOutOfSpace($0.error) } }
+    }
+
+    /// Errors of S3 arrive as text, and each server has its own.
+    private static func isOutOfSpace(_ error: any Error) -> Bool {
+        let text = "\(error)".lowercased()
+        return ["no space left", "quota", "storagefull", "insufficient storage"].contains {
+            text.firstRange(of: $0) != nil
+        }
+    }
+
+    /// Derives the progress from what the archive holds.
+    func show(_ catalog: Catalog, _ damage: DamageList, retentionFallsAt: Int64 = 0) {
+        var progress = state.withLock { $0.progress }
+        let obstruction = damage.obstruction(in: catalog)
+        // Writes behind damage are not restorable, so they must count as lag.
+        if let latest = catalog.latest, obstruction == nil {
+            progress.positions = Dictionary(latest.cut.positions.map { ($0.group.raw, $0.index) }) {
+                $1
+            }
+            progress.cutTime = latest.cut.time
+            progress.baseTime = latest.timeline.backups.last?.time ?? 0
+        }
+        progress.isStarting = false
+        progress.verifiedTime = catalog.verification.succeeded
+        progress.gaps = max(0, catalog.timelines.count - 1)
+        progress.error =
+            obstruction.map { "\($0) is damaged or missing; a new base backup is in progress" }
+            ?? problem(in: catalog, damage)
+        var notices: [String] = []
+        if !damage.found.isEmpty {
+            notices.append(
+                "some earlier times may not be restorable because of damage, which skein archive list shows"
+            )
+        }
+        if catalog.timelines.dropFirst().contains(where: { $0.reason == Timeline.setBackReason }) {
+            notices.append(
+                "\(Timeline.setBackReason), and may lack writes that can be restored from before that gap"
+            )
+        }
+        if retentionFallsAt > 0 {
+            notices.append(
+                "a shorter retention will delete history from \(UTCTime.text(milliseconds: retentionFallsAt)) on"
+            )
+        }
+        progress.notice = notices.joined(separator: "; ")
+        if state.withLock({ $0.progress != progress }) { state.update { $0.progress = progress } }
+    }
+
+    private func problem(in catalog: Catalog, _ damage: DamageList) -> String {
+        guard let oldest = catalog.timelines.first?.backups.first else {
+            return damage.found.isEmpty
+                ? "" : "the manifests were lost; a new base backup is in progress"
+        }
+        guard schedule.verifyMilliseconds > 0 else { return "" }
+        let record = catalog.verification
+        let isOverdue =
+            record.attempted - max(record.succeeded, oldest.time) > schedule.verifyMilliseconds
+            + 3_600_000
+        return record.problem.isEmpty && isOverdue
+            ? "verification is overdue, and has not finished" : record.problem
+    }
+
+    /// What the nodes are told.
+    var report: ArchiveProgress {
+        let (progress, failures) = state.withLock { ($0.progress, $0.failures) }
+        var report = progress
+        for duty in Duty.allCases.reversed() {
+            guard let (error, since) = failures[duty],
+                environment.runtime.now - since >= Self.failureMilliseconds
+            else { continue }
+            report.error =
+                "\(error)"
+                + (Self.isOutOfSpace(error)
+                    ? "; add space, or free some with skein archive prune" : "")
+            // Another node would reach the same cluster, and would not remember that it has seen a live owner.
+            report.needsOtherHost =
+                duty.isEssential && !(error is ConnectionError)
+                && error as? ArchiveError != OwnerProbe.refusal
+                || report.needsOtherHost && duty != .logs
+        }
+        if storageWatch.isHung {
+            (report.error, report.needsOtherHost) = ("the storage does not respond", true)
+        }
+        if !report.error.isEmpty { report.isStarting = false }
+        return report
+    }
 }

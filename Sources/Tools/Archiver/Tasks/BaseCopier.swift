@@ -1,9 +1,13 @@
 internal import ArchiveFormat
 internal import Bytes
 internal import Cluster
+internal import Raft
 internal import Snapshot
 
 /// Takes the rounds of bases, one group at a time. Their state is in the catalog, so the next archiver continues a round.
+///
+/// A scheduled round reuses the base of a group that has not changed. After damage, and on request, a round is *independent*:
+/// it copies all groups again.
 struct BaseCopier: ArchiverTask {
     /// Between requests for the cut that completes a backup.
     private static let cutRequestMilliseconds: Int64 = 2000
@@ -12,6 +16,10 @@ struct BaseCopier: ArchiverTask {
     private let cluster: any ArchivedCluster
     private let intervalMilliseconds: Int64
     private var cutRequestAt: Int64 = 0
+    /// The groups that an independent round has yet to copy.
+    private var renewals: Set<GroupID> = []
+    private var handledRequest: Int64 = 0
+    private var pollAt: Int64 = 0
 
     init(_ writer: ArchiveWriter, _ cluster: any ArchivedCluster, intervalMilliseconds: Int64) {
         self.writer = writer
@@ -20,16 +28,30 @@ struct BaseCopier: ArchiverTask {
     }
 
     mutating func step(now: Int64) throws -> Bool {
-        guard let timeline = try writer.catalog.timelines.last else { return false }
-        if timeline.isBackupDue(everyMilliseconds: intervalMilliseconds) {
+        let state = try writer.current
+        guard let timeline = state.archive.catalog.timelines.last else { return false }
+        let isDamaged =
+            !timeline.isBackingUp && state.damage.obstruction(in: state.archive.catalog) != nil
+        let isIndependent =
+            try isDamaged || state.wantsBackup || isRequested(in: timeline, now: now)
+        if isIndependent || timeline.isBackupDue(everyMilliseconds: intervalMilliseconds) {
             try writer.commit(.beginBackup(timeline: timeline.id))
+            if state.wantsBackup { writer.note { $0.wantsBackup = false } }
+            if isIndependent { renewals = Set(timeline.liveGroups.map(\.id)) }
             return true
         }
-        if let group = timeline.groupsLackingBases.first {
-            guard let snapshot = try cluster.snapshot(of: group.id, atLeast: group.baseIndexMin),
-                snapshot.id.index >= group.baseIndexMin
+        // The groups that the catalog waits for come last, so that the backup is not complete before all are copied.
+        let lacking = timeline.groupsLackingBases
+        let unchanged = timeline.liveGroups.filter {
+            renewals.contains($0.id) && !lacking.contains($0)
+        }
+        if let group = unchanged.first ?? lacking.first {
+            let index = max(group.baseIndexMin, group.bases.last?.id.index ?? 0)
+            guard let snapshot = try cluster.snapshot(of: group.id, atLeast: index),
+                snapshot.id.index >= index
             else { return false }
             try copy(snapshot, into: timeline)
+            renewals.remove(group.id)
             cutRequestAt = now
             return true
         }
@@ -39,6 +61,15 @@ struct BaseCopier: ArchiverTask {
             try cluster.requestCut()
         }
         return false
+    }
+
+    /// Whether an operator has asked for a backup since the last one. Asks the node once a second.
+    private mutating func isRequested(in timeline: Timeline, now: Int64) throws -> Bool {
+        guard now >= pollAt else { return false }
+        pollAt = now + 1000
+        let request = try cluster.facts().backupRequest
+        return exchange(&handledRequest, with: request) != request
+            && request > timeline.backups.last?.time ?? 0
     }
 
     /// Verifies the file on its way, including its position and its cluster.
@@ -72,6 +103,12 @@ struct BaseCopier: ArchiverTask {
                 "the snapshot \(snapshot.id) is incomplete, or another cluster's")
         }
         let base = ArchivedBase(id: snapshot.id, fileBytes: offset, parts: parts)
-        try writer.commit(.addBase(timeline: timeline.id, base))
+        if timeline.group(base.id.group)?.bases.last?.id == base.id {
+            try writer.commitCheckpoint { (catalog) throws(ArchiveError) in
+                try catalog.replacing(base, in: timeline.id)
+            }
+        } else {
+            try writer.commit(.addBase(timeline: timeline.id, base))
+        }
     }
 }

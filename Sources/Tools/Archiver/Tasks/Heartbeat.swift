@@ -2,24 +2,24 @@ public import ArchiveFormat
 internal import Glibc
 internal import Snapshot
 
-/// Confirms once a minute that the latest cut still has all writes, which tells an idle cluster from an abandoned archive.
+/// Confirms every five seconds that the latest cut still has all writes, which tells an idle cluster from an abandoned archive.
 ///
 /// The object has the cut's sequence and time, and the time of the confirmation. It says nothing about any other cut, so a late
 /// write by a fenced archiver, or a partial copy of the archive, can only understate what is there.
 struct Heartbeat: ArchiverTask {
-    private static let intervalMilliseconds: Int64 = 60_000
+    private static let intervalMilliseconds: Int64 = 5000
 
     let writer: ArchiveWriter
     let cluster: any ArchivedCluster
     let url: String
+    var writtenAt: Int64 = 0
 
-    func step(now: Int64) throws -> Bool {
+    mutating func step(now: Int64) throws -> Bool {
         var archive = try writer.current.archive
-        var clock = timespec()
-        clock_gettime(CLOCK_REALTIME, &clock)
-        let time = Int64(clock.tv_sec * 1000 + clock.tv_nsec / 1_000_000)
-        guard let last = try archive.completeAt(), abs(time - last) >= Self.intervalMilliseconds,
-            let cut = archive.catalog.latest?.cut,
+        let time = try cluster.facts().date
+        guard let cut = archive.catalog.latest?.cut,
+            abs(time - cut.time) >= Self.intervalMilliseconds,
+            abs(time - writtenAt) >= Self.intervalMilliseconds,
             try cluster.isArchived(cut.positions.map(\.group), at: url)
         else { return false }
         // The nodes may have meant a newer cut, or a promotion may have ended the archive.
@@ -29,6 +29,7 @@ struct Heartbeat: ArchiverTask {
         }
         try archive.objects.write(
             Self.prefix(for: cut) + Array("\(time)".utf8), as: ArchiveFolder.heartbeat)
+        writtenAt = time
         return false
     }
 
@@ -42,13 +43,10 @@ extension ArchiveReader {
     /// A damaged heartbeat counts as none.
     public func completeAt() throws(ArchiveError) -> Int64? {
         guard let cut = catalog.latest?.cut else { return nil }
-        var contents: [UInt8] = []
-        do { contents = try objects.read(ArchiveFolder.heartbeat) } catch {
-            guard case .damaged = error else { throw error }
-        }
+        let contents = try objects.readText(ArchiveFolder.heartbeat).utf8
         let prefix = Heartbeat.prefix(for: cut)
         let text = String(decoding: contents.dropFirst(prefix.count), as: UTF8.self)
-        guard contents.starts(with: prefix), let time = Int64(text), time > 0 else {
+        guard contents.starts(with: prefix), let time = Int64(text), time > cut.time else {
             return cut.time
         }
         return time

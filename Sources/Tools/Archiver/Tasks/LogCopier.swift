@@ -61,7 +61,7 @@ struct LogCopier: ArchiverTask {
         var entries = EntryRecords(records.span)
         guard let entry = try entries.next() else { return }
         if entry.kind == .cut, archived.matches(try Cut(decoding: entry.payload)) { return }
-        throw TimelineBreak("the cluster was set back to an earlier state")
+        throw TimelineBreak(Timeline.setBackReason)
     }
 
     private func checkedFacts() throws -> ClusterFacts {

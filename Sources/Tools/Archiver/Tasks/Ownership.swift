@@ -28,14 +28,6 @@ struct ArchiveOwner: Equatable {
 }
 
 extension ArchiveObjects {
-    /// Empty if the object is missing or damaged.
-    fileprivate func readText(_ name: String) throws(ArchiveError) -> String {
-        do { return String(decoding: try read(name), as: UTF8.self) } catch {
-            guard case .damaged = error else { throw error }
-            return ""
-        }
-    }
-
     func readOwner() throws(ArchiveError) -> ArchiveOwner {
         let words = try readText(ArchiveFolder.owner).split(
             separator: " ", omittingEmptySubsequences: false
@@ -70,10 +62,11 @@ struct OwnerProbe {
         let owner = try objects.readOwner()
         if owner.isForeign(to: processes) {
             if try isAlive(owner, objects) {
-                seenAlive = (seenAlive?.lowerBound ?? Self.now)...Self.now
+                seenAlive = (seenAlive?.lowerBound ?? objects.runtime.now)...objects.runtime.now
             }
             if let seenAlive,
-                Self.now <= seenAlive.upperBound + Int64(seenAlive.count) + Self.restartMilliseconds
+                objects.runtime.now <= seenAlive.upperBound + Int64(seenAlive.count)
+                    + Self.restartMilliseconds
             {
                 throw Self.refusal
             }
@@ -85,17 +78,16 @@ struct OwnerProbe {
         -> Bool
     {
         try objects.write(
-            Array("\(UInt64.random(in: 0 ... .max))".utf8), as: ArchiveFolder.challenge)
+            Array("\(objects.runtime.random())".utf8), as: ArchiveFolder.challenge)
         // Polls are counted instead of time, so that slow storage gives the owner longer, too.
         for _ in 0..<Self.timeoutMilliseconds / Self.pollMilliseconds {
-            usleep(UInt32(Self.pollMilliseconds * 1000))
+            objects.runtime.sleep(milliseconds: Self.pollMilliseconds)
             // Any change will do: a third archiver may have replaced the challenge.
             if try objects.readOwner() != owner { return true }
         }
         return false
     }
 
-    private static var now: Int64 { Archiver.now }
 }
 
 /// The owner's side: responds to challenges, keeps its list of processes current, and notices when it is displaced.

@@ -15,14 +15,16 @@ extension DirectoryRecovery {
     /// - Throws: `DataDirectoryError`, `FileError` or `BackupProblem` if a directory does not exist, is in use, or
     ///   cannot be read.
     public convenience init(
-        merging paths: [String], into target: String, nodeName: String?, keys: KeyFile? = nil
+        merging paths: [String], into target: String, nodeName: String?, acceptsLoss: Bool = false,
+        keys: KeyFile? = nil
     ) throws {
         var random = SystemRandomNumberGenerator()
         var lines: [String] = []
         do {
             let sources = try paths.map { try DataDirectory(existing: $0, keys) }
             let remaining = try sources.map { try Self.read($0, mayRepair: true, &lines) }
-            let merge = try DirectoryMerge(remaining, nodeName: nodeName, random: random.next())
+            let merge = try DirectoryMerge(
+                remaining, nodeName: nodeName, acceptsLoss: acceptsLoss, random: random.next())
             self.init(lines + merge.account, .ready(merge.name)) {
                 try DirectoryRestoration.fill(target, keys) {
                     try Self.write(merge, from: sources, to: $0)
@@ -62,6 +64,17 @@ extension DirectoryRecovery {
             try DirectoryRestoration.copy(
                 snapshot, from: sources[source], as: snapshot.header,
                 to: target)
+        }
+        let files = SnapshotWritingFiles(target)
+        try merge.writeLostGroups { source, id, load in
+            _ = try BackupFile.forEachChunk(of: id, in: sources[source]) {
+                chunk throws(BackupProblem) in
+                do { try load(chunk.readable) } catch {
+                    throw .damaged("\(id) cannot be loaded: \(error)")
+                }
+            }
+        } _: {
+            try files.execute($0)
         }
         let appender = try LogAppender(target)
         try merge.write(to: &log, unixMilliseconds: SystemClock.reading().wall) {

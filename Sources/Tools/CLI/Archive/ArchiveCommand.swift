@@ -2,6 +2,7 @@ import Administration
 import Archiver
 import ArgumentParser
 internal import DataFiles
+internal import JSONCoding
 internal import Standby
 internal import ToolSupport
 
@@ -9,9 +10,10 @@ internal import ToolSupport
 struct ArchiveCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "archive",
-        abstract: "Inspects the continuous archive that archive-url turns on.",
+        abstract: "Inspects and maintains the continuous archive that archive-url turns on.",
         subcommands: [
-            ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveRun.self,
+            ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveBackup.self,
+            ArchivePrune.self, ArchiveRun.self,
             ArchiveFollow.self,
         ])
 }
@@ -53,8 +55,32 @@ struct ArchiveStatus: ParsableCommand {
             "last verification: \(time(summary.verifiedTime))",
             "gaps:              \(summary.gaps)",
         ]
+        if let notice = summary.notice { lines.append("note: \(notice)") }
         if let warning = summary.warning { lines.append(Style.yellow("warning: \(warning)")) }
         Output.result(summary.json) { lines }
         if summary.warning != nil || summary.cutTime == nil { throw ExitCode(1) }
+    }
+}
+
+/// `skein archive backup`
+struct ArchiveBackup: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "backup", abstract: "Adds a base backup to the archive now.",
+        discussion: """
+            The backup copies every group again, so it and all later points depend on nothing that the archive held before. \
+            Waits until it can be restored. It continues if the command is interrupted.
+            """)
+
+    @OptionGroup var member: Member
+
+    @Option(help: "How many seconds to wait.")
+    var timeout: UInt32 = 3600
+
+    func run() throws {
+        let time = try member.administer { [timeout] in
+            try await $0.backUpToArchive(within: .seconds(timeout))
+        }
+        let text = UTCTime.text(milliseconds: Int64(time))
+        Output.result(["time": .string(text)]) { ["base backup complete as of \(text)"] }
     }
 }

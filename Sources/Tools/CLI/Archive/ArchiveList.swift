@@ -22,16 +22,15 @@ struct ArchiveList: ParsableCommand {
     @OptionGroup var output: Output
 
     func run() throws {
-        let archive: ArchiveReader
-        let completeAt: Int64?
+        let listing: Listing
         do {
-            archive = try location.open()
-            completeAt = try archive.completeAt()
+            let archive = try location.open()
+            listing = try Listing(
+                archive: archive, completeAt: archive.completeAt(), damage: archive.knownDamage())
         } catch ArchiveError.damaged(let problem) {
             throw Output.failure(problem)
         } catch { throw Output.failure("\(error)", code: 2) }
-        let listing = Listing(archive: archive, completeAt: completeAt)
-        let names = objects ? archive.neededObjects : []
+        let names = objects ? listing.archive.neededObjects : []
         let more: [(String, JSON)] = objects ? [("objects", JSON(names))] : []
         Output.result(.object(listing.json.fields + more)) { listing.lines + names }
     }
@@ -40,11 +39,40 @@ struct ArchiveList: ParsableCommand {
 private struct Listing {
     let archive: ArchiveReader
     let completeAt: Int64?
+    let damage: DamageList
 
     private var timelines: [Timeline] { archive.catalog.timelines }
     private var points: [NamedPoint] { timelines.flatMap(\.points) }
 
     private func text(_ time: Int64?) -> String? { time.map { UTCTime.text(milliseconds: $0) } }
+
+    /// A line for each damaged object that the archivers have found, with the times that it affects.
+    private var damageLines: [String] {
+        let names = Set(damage.objects)
+        var lines =
+            damage.lastLostManifest > 0
+            ? ["manifests were lost, and with them any times that are not listed here"] : []
+        for timeline in timelines {
+            for base in timeline.groups.flatMap(\.bases) {
+                lines += base.parts.filter(names.contains).map {
+                    "\($0): a restore that needs it falls back on an older base, if there is one"
+                }
+            }
+            var start = timeline.times?.lowerBound
+            for chunk in timeline.chunks {
+                defer { start = chunk.times?.upperBound ?? start }
+                guard names.contains(chunk.name) else { continue }
+                let next = timeline.backups.first {
+                    $0.time > chunk.times?.upperBound ?? start ?? 0
+                        && timeline.plan(for: $0)?.chunks.contains(chunk) == false
+                }
+                lines.append(
+                    "\(chunk.name): times between \(text(start) ?? "the beginning") and \(text(next?.time) ?? "the next base backup") cannot be restored"
+                )
+            }
+        }
+        return lines
+    }
 
     var json: JSON {
         let ranges = timelines.filter { $0.times != nil }.map { timeline -> JSON in
@@ -74,7 +102,7 @@ private struct Listing {
             "encrypted": .bool(archive.identity.isEncrypted),
             "promoted": .bool(archive.catalog.promotion != nil), "ranges": .array(ranges),
             "gaps": .array(gaps), "backups": .array(backups), "points": .array(named),
-            "complete_at": JSON(text(completeAt)),
+            "complete_at": JSON(text(completeAt)), "damage": JSON(damageLines),
         ]
     }
 
@@ -85,8 +113,11 @@ private struct Listing {
             if at > 0 { lines.append(Style.yellow("gap: \(timeline.reason)")) }
             guard let from = text(timeline.times?.lowerBound), let to = text(timeline.newest?.time)
             else { continue }
-            lines.append("restorable: \(from) to \(to), base backups: \(timeline.backups.count)")
+            lines.append(
+                "restorable\(damageLines.isEmpty ? "" : ", except for the damage below"): \(from) to \(to), base backups: \(timeline.backups.count)"
+            )
         }
+        lines += damageLines.map { Style.yellow("damaged: \($0)") }
         if let time = text(completeAt) { lines.append("known complete as of \(time)") }
         if archive.catalog.promotion != nil {
             lines.append("It ends here, because a standby was promoted.")

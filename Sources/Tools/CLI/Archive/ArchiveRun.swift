@@ -3,6 +3,7 @@ internal import Archiver
 import ArgumentParser
 internal import DataFiles
 import Glibc
+internal import ObjectStorage
 import Replay
 internal import ToolSupport
 
@@ -43,14 +44,15 @@ struct ArchiveRun: ParsableCommand {
                 windowMilliseconds: Int64(retention) * 1000, backupsMin: keepBases,
                 baseMilliseconds: Int64(baseInterval) * 1000)
         )
-        try Archiver(
-            url: archive, schedule, connect: { [member] in ClusterFeed(member) },
+        let environment = Archiver.Environment(
+            connect: { [member] in ClusterFeed(member) },
+            openStore: { [archive] in try ObjectStores.open(archive) },
             readKeys: { [encryption] in try encryption.keys?.keys ?? [] },
             verify: { archive in
                 // On Linux this affects only the calling thread.
                 yieldToOthers()
                 return try ArchiveVerify.replay(archive, newestOnly: true).problems
-            }
-        ).run()
+            })
+        try Archiver(url: archive, schedule, environment).run()
     }
 }

@@ -60,7 +60,11 @@ struct ArchiveVerify: ParsableCommand {
             "objects": .integer(objects), "bases_compared": .integer(compared),
             "problems": JSON(problems),
         ]) {
-            guard problems.isEmpty else { return problems.map { "damaged: \($0)" } }
+            guard problems.isEmpty else {
+                return problems.map { "damaged: \($0)" } + [
+                    "If the cluster is running, 'skein archive backup' makes new points independent of the damage."
+                ]
+            }
             return [
                 "whole" + (newest ? "" : ", \(objects) objects")
                     + (quick ? "" : ", \(compared) bases equal their replay")

@@ -1,7 +1,7 @@
 public import Administration
 import Glibc
 import RESP
-internal import ToolSupport
+public import ToolSupport
 
 /// One version of an etcd key.
 public struct EtcdPair: Equatable {
@@ -132,8 +132,11 @@ public final class TenantImport {
         try step(words("END", "\(revision)")).elements.first?.integer ?? revision
     }
 
+    /// Sends any step of this import, and returns its reply.
     @discardableResult
-    func step(_ step: Words) throws -> NodeReply { try call("IMPORT", words("\(id)") + step) }
+    public func step(_ step: Words) throws -> NodeReply {
+        try call("IMPORT", words("\(id)") + step)
+    }
 
     private func call(_ subcommand: String, _ arguments: Words) throws -> NodeReply {
         let command = words("SKEIN.ETCD", subcommand, tenant) + arguments

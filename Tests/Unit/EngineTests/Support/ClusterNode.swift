@@ -32,6 +32,9 @@ final class ClusterNode {
     var wallOffset: Int64 = 0
     /// While false, sealed batches wait in `undurable`.
     var isDiskFast = true
+    /// While the disk is not fast: how long each sync takes, and the one in progress. With nil, the test ends the syncs.
+    var syncTime: Interval?
+    var sync: (startedAt: Instant, batches: Int)?
     /// A paused node runs no turns, and its liveness thread stops too.
     var isPaused = false
     /// While this is set, the snapshot thread reports nothing: a node that starts keeps loading.

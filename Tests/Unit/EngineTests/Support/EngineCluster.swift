@@ -176,7 +176,20 @@ final class EngineCluster {
             nextHeartbeat = now.boot + .milliseconds(75)
         }
         moveBytes()
+        for node in nodes where !node.isPaused { advanceSlowDisk(node) }
         for node in nodes where isActive(node) { turn(node) }
+    }
+
+    private func advanceSlowDisk(_ node: ClusterNode) {
+        guard let process = node.process, let time = node.syncTime else { return }
+        if let sync = node.sync, now.boot - sync.startedAt >= time {
+            node.sync = nil
+            process.liveness.syncFinished(now: now.boot)
+            finishDisk(node, batches: sync.batches)
+        }
+        guard node.sync == nil, !process.undurable.isEmpty else { return }
+        node.sync = (now.boot, process.undurable.count)
+        process.liveness.syncStarted(now: now.boot)
     }
 
     private func isActive(_ node: ClusterNode) -> Bool {
@@ -227,11 +240,13 @@ final class EngineCluster {
             walksLogs: process.turns % 16 == 0, walksKeys: process.turns % 64 == 0)
     }
 
-    /// Makes all sealed batches durable.
-    func finishDisk(_ node: ClusterNode) {
-        guard let process = node.process, let last = process.undurable.last else { return }
-        for batch in process.undurable { node.disk.store(batch) }
-        process.undurable.removeAll()
+    /// Makes the first sealed batches durable, by default all.
+    func finishDisk(_ node: ClusterNode, batches: Int = .max) {
+        guard let process = node.process, let last = process.undurable.prefix(batches).last else {
+            return
+        }
+        for batch in process.undurable.prefix(batches) { node.disk.store(batch) }
+        process.undurable.removeAll { $0.number <= last.number }
         process.engine.logDurable(written: last.number, synced: last.number, now: now)
         process.engine.endTurn(now: reading(node))
         carryOut(node, process)

@@ -1,18 +1,18 @@
 import Bytes
 internal import Migration
-internal import RDB
+public import RDB
 import RESP
 internal import Slots
-import Store
-internal import ToolSupport
+public import Store
+public import ToolSupport
 
-/// Sends the commands for distinct keys in batches, and lets the standby execute one batch while the next is made.
-final class StandbyPipeline {
+/// Sends the commands for distinct keys in batches, and lets the cluster execute one batch while the next is made.
+public final class TransferPipeline {
     private static let batchBytes = 512 << 10
     /// Twice this stays below the size from which a command travels alone, in fragments.
     private static let stringBytesMax = 6 << 10
 
-    let commands = StandbyCommands()
+    public let commands: KeyTransfer
 
     private let node: NodeConnection
     /// Complete MSETs, and the arguments of the next one.
@@ -23,10 +23,15 @@ final class StandbyPipeline {
     private var block = 0
     private var batchesInFlight = 0
 
-    init(to node: NodeConnection) { self.node = node }
+    public init(to node: NodeConnection, _ commands: KeyTransfer) {
+        self.node = node
+        self.commands = commands
+    }
 
     /// Adds a short string without an expiry to an MSET, which costs a fraction of as many SETs. Returns false for other keys.
-    func addString(_ key: [UInt8], slot: Int, in database: Int, of keyspace: borrowing Keyspace)
+    public func addString(
+        _ key: [UInt8], slot: Int, in database: Int, of keyspace: borrowing Keyspace
+    )
         -> Bool
     {
         guard let handle = keyspace.locate(key.span, in: database), !keyspace.isMortal(handle),
@@ -44,12 +49,12 @@ final class StandbyPipeline {
     }
 
     /// Sends a batch if enough commands wait. After an error the connection is unusable.
-    func sendIfFull() throws {
+    public func sendIfFull() throws {
         if commands.byteCount + strings.bytes.count >= Self.batchBytes { try send(leaving: 1) }
     }
 
     /// Returns when all commands are executed. After an error the connection is unusable.
-    func finish() throws { try send(leaving: 0) }
+    public func finish() throws { try send(leaving: 0) }
 
     private func endMSET() {
         guard pairCount > 0 else { return }

@@ -1,0 +1,52 @@
+internal import Bytes
+internal import Groups
+internal import Membership
+internal import NodeCore
+internal import NodeWAL
+internal import PeerProtocol
+internal import Raft
+internal import Settings
+internal import Snapshotting
+
+/// Measures the node's disk, and tells the peers, which place leaders and replicas by it.
+extension Engine {
+    /// Gives `DiskWatch` a sample, and probes an idle disk for the next one.
+    mutating func sampleDisk() {
+        let (now, limit) = (context.now.boot, context.configuration.diskStallLimit)
+        var wait = context.liveness.takeLongestSync(now: now)
+        if context.configuration.appendfsync == .everysec {
+            wait = max(wait, groups.wal.unsyncedTime(now: now) - .seconds(1))
+        }
+        // The snapshot thread has a low priority, so only a long wait says something about the disk.
+        let snapshotWait = groups.snapshots.diskWait(now: now)
+        if snapshotWait > limit { wait = max(wait, snapshotWait) }
+
+        let before = context.capacity.disk.condition
+        context.capacity.disk.add(wait: wait, stallLimit: limit)
+        if context.capacity.onDisk == .ample, context.whyNoMember == nil, !context.isShuttingDown {
+            groups.wal.probe(ifIdleFor: context.capacity.disk.probeInterval, now: now)
+        }
+        let condition = context.capacity.disk.condition
+        guard condition != before else { return }
+        let details = "wait_ms=\(wait.milliseconds) effect=\"this node gives up its leaderships\""
+        switch condition {
+        case .ok: context.log(.notice, "disk-recovered")
+        case .slow: context.log(.warning, "disk-slow \(details)")
+        case .stalled: context.log(.warning, "disk-stalled \(details)")
+        }
+        membership.sendHelloAgain(&peers, context)
+    }
+
+    /// Announces `Hello.diskBytes` when it has changed by a quarter.
+    mutating func noteDiskSize(_ facts: HostFacts) {
+        let (bytes, announced) = (
+            facts.diskUsedBytes + facts.diskFreeBytes, context.capacity.announcedDiskBytes
+        )
+        // The directory's size is 0 until it has been measured.
+        guard !context.configuration.witness, facts.diskTotalBytes > 0, facts.diskUsedBytes > 0,
+            abs(bytes - announced) > announced / 4
+        else { return }
+        context.capacity.announcedDiskBytes = bytes
+        membership.sendHelloAgain(&peers, context)
+    }
+}

@@ -1,0 +1,91 @@
+"""Disks that are slow, hang or are small, under real processes. `DiskHealthTests` has many more states, with simulated disks."""
+
+import json
+import os
+import subprocess
+import time
+
+from ..harness import TOOL, run, wait
+from ..harness.cluster import Cluster
+from ..harness.marks import slow
+from ..harness.resp import info
+from ..harness.site import PRIVATE_MOUNTS
+
+# Syncs take 2.5 s while the file's directory has a sibling DIRECTORY.slow, and those of snapshots hang while it has DIRECTORY.hung.
+FAULTY_SYNC = r"""
+#include <stdio.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+static int faulty(long call, int descriptor) {
+    char link[64], path[4200] = "";
+    sprintf(link, "/proc/self/fd/%d", descriptor);
+    char *name = readlink(link, path, 4096) > 0 ? strrchr(path, '/') : 0;
+    if (name) {
+        int is_snapshot = strstr(name, ".part") != 0;
+        strcpy(name, ".slow");
+        if (!access(path, F_OK)) usleep(2500000);
+        strcpy(name, ".hung");
+        while (is_snapshot && !access(path, F_OK)) usleep(10000);
+    }
+    return syscall(call, descriptor);
+}
+int fsync(int descriptor) { return faulty(SYS_fsync, descriptor); }
+int fdatasync(int descriptor) { return faulty(SYS_fdatasync, descriptor); }
+"""
+
+
+def status(cluster):
+    return json.loads(subprocess.run([TOOL, "status", "-p", str(cluster.port), "-o", "json"], capture_output=True).stdout)
+
+
+def row(cluster, node):
+    return next(each for each in status(cluster)["nodes"] if each["name"] == node.name)
+
+
+def impair_leader(site, fault, *directives, count):
+    run("clang", "-shared", "-fPIC", "-o", site.path("disk.so"), site.file("disk.c", FAULTY_SYNC))
+    cluster = Cluster(site, *directives, count=count, environment=os.environ | {"LD_PRELOAD": site.path("disk.so")})
+    cluster.tool("status", "--wait")
+    leader = next(node for node in cluster.nodes if row(cluster, node)["leads"])
+    open("%s.%s" % (leader.dir, fault), "w").close()
+    del cluster.serving[leader]
+    return cluster, leader
+
+
+def test_leader_with_slow_syncs(site):
+    cluster, leader = impair_leader(site, "slow", count=3)
+    wait(lambda: (found := row(cluster, leader))["state"] == "disk-slow" and not found["leads"], "it has stepped down", 15)
+    assert not status(cluster)["safe_to_stop_a_node"] and "disk-slow=1" in info(leader.port, "raft")["raft_health_warnings"]
+    os.remove(leader.dir + ".slow")
+    cluster.tool("status", "--wait", "--timeout", "30")
+
+
+def test_snapshot_that_hangs(site):
+    limit = 16 << 20
+    cluster, hung = impair_leader(site, "hung", "wal-max-size %d" % limit, "node-replace-after 3", "auto-split no", count=4)
+    client = site.client(cluster.port)
+
+    def write():
+        assert set(client.many([["SET", number, os.urandom(50_000)] for number in range(20)])) == {"OK"}
+        assert max(int(info(node.port, "persistence")["wal_held_bytes"]) for node in cluster.serving) < 3 * limit
+        return (found := row(cluster, hung))["state"] == "disk-stalled" and not found["replicas"]
+    wait(write, "the node is replaced", 60)
+
+
+def fill_small_disks(site):
+    for number in 1, 2, 3:
+        run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=150m", "tmpfs", site.path("n%d" % number))
+    cluster = Cluster(site, "dir " + site.path("{name}"), "initial-groups 8", "wal-max-size 16mb", "merge-after 1")
+    client = site.client(cluster.port)
+    for _ in range(3):
+        for first in range(0, 8000, 100):
+            assert set(client.many([["SET", number, os.urandom(10_000)] for number in range(first, first + 100)])) == {"OK"}
+            time.sleep(0.1)
+        time.sleep(3)
+    assert max(int(group["bytes"]) for group in cluster.groups()) < 25 << 20
+
+
+@slow
+def test_groups_stay_small_enough_for_the_disks(site):
+    site.in_child(PRIVATE_MOUNTS, fill_small_disks)
