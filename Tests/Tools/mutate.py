@@ -5,6 +5,7 @@ A mutation is a patch in Tests/Simulation/Mutations. The lines above its first `
     What: one sentence, in words of the rule that it breaks
     Covers: S4c S9 effect:io ...   (optional: scenarios of the list in docs/testing.md, fields of RaftEffects)
     Try: 1 --scenario NAME ...     (optional: arguments of the simulator that are played before all else)
+    Test: PATTERN                  (for the archive, which the simulator does not run: the ArchiveTests that must fail)
 
 The copy lies in .build/mutations. All mutations that change only function bodies share one build, in which an
 environment variable switches on one of them (`schemata.py`). Each of the others needs a build of its own.
@@ -33,6 +34,9 @@ CONTROL = "none"
 # mutated module need not be built again.
 BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim",
          "-debug-info-format", "none", "-Xswiftc", "-disable-cmo"]
+ARCHIVE_TESTS = os.path.join(COPY, ".build", "debug", "skeinPackageTests.xctest")
+ARCHIVE_BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=ArchiveTests", "SKEIN_DEBUG=1", "swift", "build", "--product", "skeinPackageTests",
+                 "-debug-info-format", "none"]
 
 # What is played, in turn, with the share of the time that it may take at most. Cheap ones first: a short
 # exploration and all scenarios take less than two minutes.
@@ -59,6 +63,7 @@ class Mutation:
         self.what = self.field(head, "What")
         self.covers = " ".join(re.findall(r"^Covers: (.+)$", head, re.M)).split()
         self.first = re.findall(r"^Try: (.+)$", head, re.M)
+        self.test = "|".join(re.findall(r"^Test: (.+)$", head, re.M))
         self.files = re.findall(r"^\+\+\+ b/(\S+)", text, re.M)
 
     def field(self, head, name):
@@ -124,15 +129,18 @@ def synchronise(contents):
                 shutil.copy2(source, target)
 
 
-def build(contents):
-    """Builds the simulator from these files, and returns the lines that report errors."""
+def build(contents, chosen):
+    """Builds from these files the programs that judge the chosen mutations, and returns the lines that report errors."""
     synchronise(contents)
-    done = subprocess.run(BUILD, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    return sorted(set(re.findall(r"^(?:/\S+ )?error: .*", done.stdout, re.M))) or [done.stdout[-2000:]] if done.returncode else []
+    for is_archive in sorted({bool(each.test) for each in chosen}) or [False]:
+        done = subprocess.run(ARCHIVE_BUILD if is_archive else BUILD, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if done.returncode:
+            return sorted(set(re.findall(r"^(?:/\S+ )?error: .*", done.stdout, re.M))) or [done.stdout[-2000:]]
+    return []
 
 
-def build_together(originals, mutants):
-    """Builds the simulator with as many of the mutants as can share a build, and returns their numbers.
+def build_together(originals, mutants, chosen):
+    """Builds the programs with as many of the mutants as can share a build, and returns their numbers.
 
     `mutants` maps each number to the changed files' text.
     """
@@ -147,7 +155,7 @@ def build_together(originals, mutants):
             contents[path] = text.encode()
             folder = next(each for each in folders if path.startswith(each + "/"))
             contents[os.path.join(folder, "ActiveMutation.swift")] = schemata.DECLARATION.encode()
-        errors = build(contents)
+        errors = build(contents, chosen)
         if not errors:
             return shared
         print("\n".join(errors[:10]), file=sys.stderr, flush=True)
@@ -227,6 +235,17 @@ def play(number, seconds, first=()):
     return None, "", "", seeds, spent
 
 
+def archive_test_failure(number, pattern):
+    """Runs the ArchiveTests that match, and returns their first failure, or None."""
+    environment = dict(os.environ, SWIFT_BACKTRACE="enable=no", SKEIN_MUTATION=str(number), SKEIN_ARCHIVE_SEEDS="1-10")
+    with subprocess.Popen([ARCHIVE_TESTS, "--testing-library", "swift-testing", "--filter", pattern], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace", env=environment, cwd=COPY) as process:
+        for line in process.stdout:
+            if found := re.search(r"(?:recorded an issue .*?at|invariant broken:|Fatal error:) (.{,90})", line):
+                process.kill()
+                return found.group(1)
+
+
 def tell(line, into):
     """Prints a line of the table, and keeps it at once."""
     print(line, flush=True)
@@ -245,7 +264,11 @@ def judged(into):
 
 
 def judge(mutation, number, seconds, into):
-    """Looks for one bug in the simulator as it is built, and returns whether it was caught."""
+    """Looks for one bug in the programs as they are built, and returns whether it was caught."""
+    if mutation.test:
+        why = archive_test_failure(number, mutation.test)
+        tell("| %s | | %s | | | %s |" % (mutation.name, "ArchiveTests" if why else "NOT CAUGHT", (why or "").replace("|", "/")), into)
+        return why is not None
     step, replay, why, seeds, spent = play(number, seconds, mutation.first)
     if replay and replay not in mutation.first:
         print("mutate: %s: replay: %s" % (mutation.name, replay), file=sys.stderr, flush=True)
@@ -256,6 +279,11 @@ def judge(mutation, number, seconds, into):
 
 def control(chosen, seconds, into):
     """Returns whether the tree passes, with no mutation switched on, what the mutations must fail."""
+    if patterns := [each.test for each in chosen if each.test]:
+        why = archive_test_failure(0, "|".join(patterns))
+        tell("| %s | | %s | | | %s |" % (CONTROL, "ArchiveTests" if why else "nothing, as it should be", why or ""), into)
+        if why or len(patterns) == len(chosen):
+            return not why
     # A `Try` line that fails by itself, for example with an unknown scenario, would pass for a catch.
     for line in sorted({line for each in chosen for line in each.first}):
         run = Run(0, line.split(), AIMED_SHARE * seconds)
@@ -301,7 +329,7 @@ def main():
     chosen = [each for each in chosen if each.name not in before]
     played, seconds = {number for number, each in numbered.items() if each in chosen}, options.minutes * 60
     originals, mutants = tree(), {number: each.sources() for number, each in numbered.items()}
-    shared = build_together(originals, mutants)
+    shared = build_together(originals, mutants, chosen)
     print("| mutation | covers | caught by | seeds | s | how |")
     print("|---|---|---|---|---|---|", flush=True)
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
@@ -311,7 +339,7 @@ def main():
     failures = [name for name, result in results.items() if not result.result()]
     for number in sorted(played - shared):
         each = numbered[number]
-        errors = build(originals | {path: text.encode() for path, text in mutants[number].items()})
+        errors = build(originals | {path: text.encode() for path, text in mutants[number].items()}, [each])
         if errors:
             print("\n".join(errors[:10]), file=sys.stderr, flush=True)
             tell("| %s | | DOES NOT BUILD | | | |" % each.name, options.into)
