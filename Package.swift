@@ -364,26 +364,41 @@ let isDependency =
     && FileManager.default.fileExists(
         atPath: Context.packageDirectory + "/.git/objects/info/alternates")
 
+let all = store + nio
+
+func name(of dependency: Target.Dependency) -> String {
+    switch dependency {
+    case .byNameItem(let name, _), .productItem(let name, _, _, _): name
+    default: fatalError("name a target or a product")
+    }
+}
+
+// SwiftPM rebuilds a target only when a direct dependency changes. With an outdated layout of an indirect dependency's
+// struct, the program would crash. So all dependencies are made direct.
+let declared = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0.dependencies) })
+for target in all {
+    var (pending, seen) = (target.dependencies, Set<String>())
+    target.dependencies = []
+    while let next = pending.popLast() {
+        guard seen.insert(name(of: next)).inserted else { continue }
+        target.dependencies.append(next)
+        pending += declared[name(of: next)] ?? []
+    }
+}
+
 // Other packages get the client library alone, or the names of all our targets would have to differ from theirs.
 // SKEIN_ONLY keeps some targets and what they need, so that nothing else is fetched or built.
-let all = store + nio
-var pending =
+let chosen =
     switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
     case "": all
     case "Store": store
     case "NIO": nio
     case let list: all.filter { list.split(separator: ",").contains($0.name[...]) }
     }
-var kept = Set(pending.map(\.name))
+let needed = chosen.flatMap(\.dependencies)
+let kept = Set(chosen.map(\.name) + needed.map { name(of: $0) })
 var usedPackages: Set<String> = []
-while let target = pending.popLast() {
-    for dependency in target.dependencies {
-        if case .productItem(_, let package?, _, _) = dependency { usedPackages.insert(package) }
-        if case .byNameItem(let name, _) = dependency, kept.insert(name).inserted {
-            pending += all.filter { $0.name == name }
-        }
-    }
-}
+for case .productItem(_, let package?, _, _) in needed { usedPackages.insert(package) }
 
 let package = Package(
     name: "skein",
