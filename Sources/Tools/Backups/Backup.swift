@@ -89,10 +89,14 @@ public struct Backup: ParsableCommand {
             -> (path: String, BackupManifest)
         {
             do {
-                try refuseLoadingStandby(member)
+                _ = try isLoadedStandby(member)
                 var download = try BackupDownload(through: member, into: writer)
                 try download.run()
-                try refuseLoadingStandby(member)
+                if try isLoadedStandby(member) {
+                    complain(
+                        "warning: a backup of a standby may contain half of a transaction. For an exact state, restore from its archive"
+                    )
+                }
                 let manifest = try writer.finish(from: download.source)
                 return (try folder.publish(writer), manifest)
             } catch {
@@ -101,12 +105,14 @@ public struct Backup: ParsableCommand {
             }
         }
 
-        private static func refuseLoadingStandby(_ member: Member) throws {
+        /// Throws for a standby that is still loading.
+        private static func isLoadedStandby(_ member: Member) throws -> Bool {
             // The download may succeed without this node.
-            guard (try? member.connect().info("standby"))?["standby_state"] == "loading" else {
-                return
+            let state = (try? member.connect().info("standby"))?["standby_state"] ?? "none"
+            guard state != "loading" else {
+                throw ConnectionError("the standby is still loading, so keys may be missing")
             }
-            throw ConnectionError("the standby is still loading, so keys may be missing")
+            return state != "none"
         }
     }
 

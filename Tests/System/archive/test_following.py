@@ -136,7 +136,7 @@ def test_backup_of_a_standby_restores_its_tenants(site):
     revision = writer("SKEIN.ETCD", "WRITE", "t", 0, 1, 0, "PUT", "k", "v", 0, "")[0]
     writer("SKEIN.ETCD CONFIGURE t QUOTA 1234567")
     catch_up(writer, reader)
-    site.run("backup", site.path("backups"), "-p", standby.port)
+    assert "half of a transaction" in site.run("backup", site.path("backups"), "-p", standby.port).stderr
     node, file = site.new_node()
     site.run("restore", site.path("backups"), "--config", file)
     client, read = site.client(node.start().wait_until_serving().port), ("SKEIN.ETCD", "READ", "t", 0, 1, 0, "RANGE", "\0", "\0", 0, 0, "")
