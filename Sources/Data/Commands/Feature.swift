@@ -43,6 +43,7 @@ extension CommandTable {
     /// The features of this program.
     public static let features = registeredFeatures()
 
+    fileprivate static let valueTypes = features.flatMap { $0.valueTypes }
     fileprivate static let featuresByID = features.flatMap {
         repeatElement($0, count: $0.commands.count)
     }
@@ -54,10 +55,12 @@ extension CommandSpec {
 }
 
 extension Extensions {
-    /// The value types and parts of all features.
+    /// The value types of all features, without their parts.
+    public static var standardTypes: Extensions { Extensions(valueTypes: CommandTable.valueTypes) }
+
+    /// The value types and new parts of all features.
     public static var standard: Extensions {
         Extensions(
-            valueTypes: CommandTable.features.flatMap { $0.valueTypes },
-            parts: CommandTable.features.flatMap { $0.parts })
+            valueTypes: CommandTable.valueTypes, parts: CommandTable.features.flatMap { $0.parts })
     }
 }

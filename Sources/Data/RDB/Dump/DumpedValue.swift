@@ -25,7 +25,7 @@ public struct DumpedValue {
     }
 
     /// The name for TYPE.
-    public var typeName: String { Extensions.standard.name(of: value.kind).description }
+    public var typeName: String { Extensions.standardTypes.name(of: value.kind).description }
     /// About the memory that it takes in a node, in bytes.
     public var logicalBytes: Int { value.logicalBytes }
     /// The bytes of a string; nil for other types.

@@ -179,7 +179,7 @@ public struct RDBReader {
         _ name: [UInt8], _ byte: UInt8, _ expiry: Int64?, _ reader: inout DumpReader
     ) throws(DecodeError) -> Result<Record?, Failure> {
         if byte == DumpFormat.ValueType.module.rawValue,
-            Extensions.standard.dumpable(.module, reader) == nil
+            Extensions.standardTypes.dumpable(.module, reader) == nil
         {
             let module = try reader.readModuleID().name
             try reader.skipModuleData()

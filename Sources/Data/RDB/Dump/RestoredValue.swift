@@ -18,7 +18,8 @@ public enum RestoredValue {
     /// - Parameter ahead: how far log time is ahead of the time of day.
     init(
         _ type: DumpFormat.ValueType, _ dialect: DumpDialect, from reader: inout DumpReader,
-        order: SipHash, limits: EncodingLimits, ahead: Int64, _ extensions: Extensions = .standard
+        order: SipHash, limits: EncodingLimits, ahead: Int64,
+        _ extensions: Extensions = .standardTypes
     ) throws(DecodeError) {
         switch type {
         case .string:
@@ -55,7 +56,7 @@ public enum RestoredValue {
     /// Reads the type and the value in a payload.
     public init(
         _ dialect: DumpDialect, from reader: inout DumpReader, order: SipHash,
-        limits: EncodingLimits, ahead: Int64, _ extensions: Extensions = .standard
+        limits: EncodingLimits, ahead: Int64, _ extensions: Extensions = .standardTypes
     ) throws(DecodeError) {
         guard let type = DumpFormat.ValueType(try reader.readByte(), dialect) else {
             throw .invalid("type")

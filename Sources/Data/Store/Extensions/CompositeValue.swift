@@ -6,7 +6,7 @@ public import Bytes
 /// The head is copied and written at once, so it holds a few kilobytes at most. Whatever grows belongs in the trees.
 /// The store shares their nodes with images and speculative executions, and writes, loads, hashes and frees them in
 /// slices. Everything but memory addresses must be equal on all replicas.
-public protocol CompositeValue: ~Copyable {
+public protocol CompositeValue: ~Copyable, SendableMetatype {
     static var kind: ValueKind { get }
     /// The name for TYPE and OBJECT ENCODING.
     static var name: StaticString { get }
