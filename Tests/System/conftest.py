@@ -3,6 +3,7 @@
 import fcntl
 import os
 import shutil
+import subprocess
 
 import pytest
 
@@ -76,4 +77,7 @@ def site(request, is_long):
         if is_clean:
             shutil.rmtree(site.dir)
         else:
+            # Preallocated WAL segments take up to a gigabyte for each test, which would soon fill the disk.
+            subprocess.run(["find", site.dir, "-type", "f", "-size", "+1M", "-exec", "cp", "--sparse=always", "{}", "{}.sparse", ";",
+                            "-exec", "mv", "{}.sparse", "{}", ";"], check=False)
             print("The logs are in " + site.dir)
