@@ -13,7 +13,7 @@ struct KeyUser {
     /// Where its relative paths begin.
     private let workingDirectory: String
     private let keyFile: String
-    private let isRunning: Bool
+    let isRunning: Bool
 
     /// The running nodes that name the file, and the stopped ones whose configuration is given or in a usual place.
     static func all(of file: String, configurations: [String]) throws -> [KeyUser] {

@@ -75,6 +75,7 @@ struct Secret: ParsableCommand {
             discussion: """
                 Refuses if a node's data directory or archive cannot be opened with the remaining key. It checks the nodes that \
                 name the file: those that run on this machine, and those with a .conf file beside it or in /etc/skein. \
+                If it finds no node, or one is stopped, it saves the old keys in FILE.before-FINGERPRINT. \
                 Keep a copy of the old keys for as long as full backups need them.
                 """)
 
@@ -83,7 +84,7 @@ struct Secret: ParsableCommand {
         @Option(help: "Also check the node with this configuration file.", transform: localPath)
         var config: [String] = []
 
-        @Flag(help: "Check nothing.")
+        @Flag(help: "Check nothing, and save no old key.")
         var force = false
 
         @OptionGroup(title: "Login, to ask a running node for its archive") var login: Login
@@ -91,16 +92,22 @@ struct Secret: ParsableCommand {
 
         func run() throws {
             var keys = try KeyFile(reading: file)
-            let hasOthers = keys.keys.count > 1
+            let previous = keys
             keys.retire()
-            if hasOthers, !force {
+            if keys != previous, !force {
                 let users = try KeyUser.all(of: file, configurations: config)
-                if users.isEmpty {
-                    complain("note: no node on this machine names \(file), so nothing was checked")
-                }
                 do { for user in users { try user.check(remaining: keys, login) } } catch {
                     throw Output.failure(
                         "no key was removed: \(error). --force removes them anyway")
+                }
+                // Only a running node knows which archive CONFIG SET has named.
+                if users.isEmpty || !users.allSatisfy(\.isRunning) {
+                    let copy =
+                        "\(file).before-\(KeyFile.fingerprint(of: Array(previous.keys.joined())))"
+                    try previous.write(to: copy)
+                    complain(
+                        "note: not all users of the file could be checked, so the old keys are saved in \(copy). Delete it once all nodes are healthy with the new file"
+                    )
                 }
             }
             try save(keys, to: file)

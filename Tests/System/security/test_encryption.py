@@ -3,6 +3,7 @@
 import glob
 import json
 import os
+import pathlib
 import shutil
 import socket
 import threading
@@ -69,6 +70,16 @@ def test_damage_is_not_a_wrong_key(site):
         file.write(b"damage")
     report = run(TOOL, "check", node.dir, "--encryption-key-file", key, code=None)
     assert "damaged" in report and "wrong key" not in report, report
+
+
+def test_retire_saves_keys_that_it_cannot_check(site):
+    key = site.path("unused.key")
+    for step in "new", "add", "promote":
+        run(TOOL, "secret", step, key)
+    before = pathlib.Path(key).read_text()
+    run(TOOL, "secret", "retire", key)
+    [saved] = pathlib.Path(site.dir).glob("unused.key.before-*")
+    assert saved.read_text() == before != pathlib.Path(key).read_text() and saved.stat().st_mode & 0o077 == 0
 
 
 def test_key_rotation(site):
