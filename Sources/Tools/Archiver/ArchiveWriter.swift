@@ -64,7 +64,7 @@ final class ArchiveWriter: Sendable {
             )
         }
         // First, so that a writer that is fenced finds out by whom.
-        if let owner { try archive.objects.write(owner) }
+        if let owner { try archive.objects.transfer(to: owner, after: archive.catalog.latest?.cut) }
         try self.init(claiming: archive)
     }
 

@@ -24,9 +24,7 @@ public struct S3Location: Sendable {
             let pair = option.split(separator: "=", maxSplits: 1).map { String($0) }
             switch pair.count == 2 ? pair[0] : "" {
             case "endpoint": endpoint = pair[1]
-            case "region"
-            where pair[1].utf8.allSatisfy(ObjectName.allows) && !pair[1].contains("."):
-                region = pair[1]
+            case "region": region = pair[1]
             default: throw ObjectStoreError("an S3 URL takes only endpoint=URL and region=NAME")
             }
         }

@@ -178,11 +178,11 @@ final class StandbyFollower {
         }
         if let known = record.position,
             reader.catalog.timelines.contains(where: {
-                $0.id > known.timeline && $0.reason == Timeline.setBackReason
+                $0.id > known.timeline && $0.mayLackWrites
             })
         {
             throw ArchiveError.refused(
-                "the primary was set back or replaced by a copy, and may lack writes that this standby has. To follow it, recreate the standby. To use this data instead: skein config set standby-of ''"
+                "the primary was set back, replaced by a copy or restarted during a gap, and may lack writes that this standby has. To follow it, recreate the standby. To use this data instead: skein config set standby-of ''"
             )
         }
         if let copy, copy.isWritten, record.position == position { return copy }

@@ -16,7 +16,7 @@ from ..harness.resp import Client, Error, info
 from ..harness.site import Site
 
 # Objects that hold no history, and that the catalog does not name.
-AUXILIARY = {"owner", "challenge", "heartbeat", "identity-copy", "checkpoint-copy", "damage", "retention"}
+AUXILIARY = {"owner", "challenge", "takeover", "heartbeat", "identity-copy", "checkpoint-copy", "damage", "retention"}
 
 
 def time_text(moment):

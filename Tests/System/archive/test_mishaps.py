@@ -7,6 +7,7 @@ import time
 
 from ..harness import wait
 from ..harness.marks import slow
+from .load import overrun_the_log
 from .support import clock_ahead, destroy, digest, time_text, wait_until_archived
 from .test_following import catch_up, pair, wait_for_error
 
@@ -45,6 +46,34 @@ def test_data_directory_is_set_back(site):
     wait_for_error(standby, "set back")
     reader = site.client(standby.port)
     assert digest(reader) == undone and reader("CONFIG", "SET", "standby-of", "") == "OK" and reader("INCR undone") == 9
+
+
+def test_set_back_is_hidden_by_a_gap(site):
+    """The log entry that would show the other history is dropped before the archiver can read it."""
+    cluster, node = single(site, "wal-max-size 16mb")
+    node.kill()
+    shutil.copytree(node.dir, node.dir + ".copy")
+    site.client(node.start().wait_until_serving().port)("INCR undone")
+    wait_until_archived(cluster)
+    standby = site.standby(count=1)
+    node.kill()
+    shutil.rmtree(node.dir)
+    os.rename(node.dir + ".copy", node.dir)
+    site.storage.fail()
+    overrun_the_log(site.client(node.start().wait_until_serving().port), 96, lambda: time.sleep(0.05))
+    site.storage.heal()
+    wait(lambda: "restarted during a gap" in (site.status(cluster)["notice"] or ""), "a new timeline begins", 60)
+    wait_for_error(standby, "set back")
+    assert site.client(standby.port)("GET undone") == b"1"
+
+
+def test_archive_inside_the_data_directory(site):
+    cluster, node = single(site)
+    os.symlink(node.dir, site.path("link"))
+    assert site.client(node.port)("CONFIG", "SET", "archive-url", "file://" + site.path("link/deep/archive")) == "OK"
+    wait(lambda: "inside the node's data directory" in (site.status(cluster)["error"] or ""), "the status warns")
+    wait(lambda: site.status(cluster)["last_cut_time"], "archiving continues")
+    site.run("status", "-p", node.port, code=1)
 
 
 def test_standby_meets_an_older_archive(site):

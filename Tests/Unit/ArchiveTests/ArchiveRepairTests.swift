@@ -33,6 +33,16 @@ import Testing
         #expect(try fixture.read().knownDamage().objects == (folder == "manifests/" ? [] : [name]))
     }
 
+    @Test func `a requested backup stays independent if another archiver completes it`() throws {
+        let first = try scrubbed()
+        for _ in 0..<2 {
+            let before = try first.read().catalog.objects
+            try ArchiveFixture(first.cluster, first.store).writer.commit(.beginBackup(timeline: 1))
+            try ArchiveFixture(first.cluster, first.store).step()
+            #expect(Set(before).isDisjoint(with: try first.read().catalog.latestObjects))
+        }
+    }
+
     @Test func `a requested backup shares no object with earlier ones, even in an idle cluster`()
         throws
     {

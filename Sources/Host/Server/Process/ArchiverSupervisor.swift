@@ -63,7 +63,7 @@ struct ArchiverSupervisor {
         let command = [
             "run", "--base-interval=\(archive.baseSeconds)",
             "--retention=\(archive.retentionSeconds)", "--keep-bases=\(archive.keptBases)",
-            "--verify-interval=\(archive.verifySeconds)",
+            "--verify-interval=\(archive.verifySeconds)", "--data-directory=\(configuration.dir)",
         ]
         return launch(command, url: archive.url, user: HostSecrets.archiverUser, configuration)
     }

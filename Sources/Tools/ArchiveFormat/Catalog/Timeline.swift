@@ -8,8 +8,10 @@ public import Snapshot
 /// Bases are taken in rounds, one group after the other. A *backup* is the first cut at which each group has a base of
 /// that round. Every cut from the first backup to `newest` can be restored.
 public struct Timeline: Equatable, Sendable {
-    /// The `reason` of a timeline that may lack writes which the one before it has.
+    /// Values of `reason`: see `mayLackWrites`.
     public static let setBackReason = "the cluster was set back to an earlier state"
+    public static let unverifiedReason =
+        "all nodes were restarted during a gap, so the cluster may have been set back"
 
     /// From 1, ascending.
     public var id: UInt64
@@ -71,6 +73,15 @@ extension Timeline {
     public var groupsLackingBases: [ArchivedGroup] {
         liveGroups.filter { isBackingUp && !$0.hasFreshBase(upTo: .max) }
     }
+
+    /// The groups whose newest base the backup in progress would share with the one before it.
+    public var groupsReusingBases: [ArchivedGroup] {
+        guard isBackingUp, let previous = backups.last else { return [] }
+        return liveGroups.filter { $0.hasFreshBase(upTo: previous.position(of: $0.id)?.index ?? 0) }
+    }
+
+    /// Whether it may lack writes that the timeline before it has.
+    public var mayLackWrites: Bool { [Self.setBackReason, Self.unverifiedReason].contains(reason) }
 
     /// Whether a round of bases should begin. An idle cluster needs none.
     public func isBackupDue(everyMilliseconds interval: Int64) -> Bool {

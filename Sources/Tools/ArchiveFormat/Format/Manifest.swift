@@ -82,13 +82,15 @@ public enum ArchiveFolder: String, CaseIterable, Sendable {
         damage = "damage", retention = "retention"
     /// These tell whether the cluster that writes the archive is still running. No restore needs them.
     public static let owner = "owner", challenge = "challenge"
+    /// Names the last cut that was archived before a cluster with none of the owner's processes took over.
+    public static let takeover = "takeover"
 
     /// Whether an archive uses this name at its top level.
     public static func isReserved(_ name: String) -> Bool {
         Self(rawValue: name + "/") != nil
             || [
                 identity, identityCopy, head, heartbeat, checkpointCopy, damage, retention, owner,
-                challenge,
+                challenge, takeover,
             ].contains(name)
     }
 

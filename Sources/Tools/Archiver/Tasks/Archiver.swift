@@ -43,6 +43,8 @@ public final class Archiver: Sendable {
         let readKeys: @Sendable () throws -> [[UInt8]]
         let verify: @Sendable (ArchiveReader) throws -> [String]
         var runtime: any ArchiveRuntime = SystemRuntime()
+        /// A fault of the archive's location, which is reported as an error while archiving continues; empty if there is none.
+        public var locationProblem = ""
 
         /// - Parameters:
         ///   - connect: called once for each task.
@@ -222,9 +224,9 @@ public final class Archiver: Sendable {
                 "some earlier times may not be restorable because of damage, which skein archive list shows"
             )
         }
-        if catalog.timelines.dropFirst().contains(where: { $0.reason == Timeline.setBackReason }) {
+        if let timeline = catalog.timelines.dropFirst().last(where: \.mayLackWrites) {
             notices.append(
-                "\(Timeline.setBackReason), and may lack writes that can be restored from before that gap"
+                "\(timeline.reason), and may lack writes that can be restored from before that gap"
             )
         }
         if retentionFallsAt > 0 {
@@ -271,6 +273,7 @@ public final class Archiver: Sendable {
         if storageWatch.isHung {
             (report.error, report.needsOtherHost) = ("the storage does not respond", true)
         }
+        if report.error.isEmpty { report.error = environment.locationProblem }
         if !report.error.isEmpty { report.isStarting = false }
         return report
     }

@@ -7,7 +7,7 @@ internal import Snapshot
 /// Takes the rounds of bases, one group at a time. Their state is in the catalog, so the next archiver continues a round.
 ///
 /// A scheduled round reuses the base of a group that has not changed. After damage, and on request, a round is *independent*:
-/// it copies all groups again.
+/// it copies all groups again. The catalog does not record that, so a round that another archiver began counts as independent.
 struct BaseCopier: ArchiverTask {
     /// Between requests for the cut that completes a backup.
     private static let cutRequestMilliseconds: Int64 = 2000
@@ -18,6 +18,7 @@ struct BaseCopier: ArchiverTask {
     private var cutRequestAt: Int64 = 0
     /// The groups that an independent round has yet to copy.
     private var renewals: Set<GroupID> = []
+    private var isFirstStep = true
     private var handledRequest: Int64 = 0
     private var pollAt: Int64 = 0
 
@@ -30,6 +31,9 @@ struct BaseCopier: ArchiverTask {
     mutating func step(now: Int64) throws -> Bool {
         let state = try writer.current
         guard let timeline = state.archive.catalog.timelines.last else { return false }
+        if exchange(&isFirstStep, with: false) {
+            renewals = Set(timeline.groupsReusingBases.map(\.id))
+        }
         let isDamaged =
             !timeline.isBackingUp && state.damage.obstruction(in: state.archive.catalog) != nil
         let isIndependent =

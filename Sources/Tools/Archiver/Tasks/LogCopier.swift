@@ -31,7 +31,13 @@ struct LogCopier: ArchiverTask {
         do {
             if builder == nil {
                 let timeline = try checkedTimeline()
-                if let newest = timeline.newest { try checkLog(contains: newest) }
+                if let newest = timeline.newest {
+                    if try logContains(newest) == false {
+                        throw TimelineBreak(Timeline.setBackReason)
+                    }
+                } else if !timeline.mayLackWrites, let reason = try divergence() {
+                    throw TimelineBreak(reason)
+                }
                 builder = ChunkBuilder(continuing: timeline)
             }
             return try copy(now: now)
@@ -53,15 +59,30 @@ struct LogCopier: ArchiverTask {
         return timeline
     }
 
+    /// Why the cluster may lack archived writes, if the log does not continue the archive; nil if it has them all.
+    private func divergence() throws -> String? {
+        let archive = try writer.current.archive
+        // A timeline without a backup is dropped when the next begins.
+        if let last = archive.catalog.timelines.last, last.newest == nil, last.mayLackWrites {
+            return last.reason
+        }
+        guard let cut = archive.catalog.latest?.cut else { return nil }
+        if let isContained = try logContains(cut) {
+            return isContained ? nil : Timeline.setBackReason
+        }
+        return try archive.objects.wasTakenOver(after: cut) ? Timeline.unverifiedReason : nil
+    }
+
     /// Directories that were set back use the same indexes and terms again, so only an entry's contents tell the histories apart.
-    private func checkLog(contains archived: ArchivedCut) throws {
+    /// Nil if the entry is gone.
+    private func logContains(_ archived: ArchivedCut) throws -> Bool? {
         let index = archived.sequence
         let request = ChunkBuilder.Request(group: .system, first: index, last: index)
         let records = try cluster.entries(request)?.records ?? []
         var entries = EntryRecords(records.span)
-        guard let entry = try entries.next() else { return }
-        if entry.kind == .cut, archived.matches(try Cut(decoding: entry.payload)) { return }
-        throw TimelineBreak(Timeline.setBackReason)
+        guard let entry = try entries.next() else { return nil }
+        guard entry.kind == .cut else { return false }
+        return archived.matches(try Cut(decoding: entry.payload))
     }
 
     private func checkedFacts() throws -> ClusterFacts {
@@ -133,7 +154,8 @@ struct LogCopier: ArchiverTask {
         let id = (try writer.catalog.timelines.last?.id ?? 0) + 1
         guard
             let timeline = Timeline(
-                id: id, reason: reason, after: cut, map: facts.map, skipList: facts.skipList)
+                id: id, reason: try divergence() ?? reason, after: cut, map: facts.map,
+                skipList: facts.skipList)
         else { return false }
         try writer.commit(.begin(timeline))
         breakReason = nil

@@ -35,6 +35,19 @@ extension ArchiveObjects {
         return ArchiveOwner(processes: Array(words.dropFirst()), response: words[0])
     }
 
+    /// Records a new owner. If it has none of the old owner's processes, nothing shows yet that it has the history up to `cut`.
+    func transfer(to owner: ArchiveOwner, after cut: ArchivedCut?) throws(ArchiveError) {
+        if let cut, try readOwner().isForeign(to: owner.processes) {
+            try write(Array("\(cut.sequence)".utf8), as: ArchiveFolder.takeover)
+        }
+        try write(owner)
+    }
+
+    /// Whether all of the owner's processes were replaced at once, and no cut after this one had been archived.
+    func wasTakenOver(after cut: ArchivedCut) throws(ArchiveError) -> Bool {
+        try readText(ArchiveFolder.takeover) == "\(cut.sequence)"
+    }
+
     func write(_ owner: ArchiveOwner) throws(ArchiveError) {
         let text = ([owner.response] + owner.processes).joined(separator: " ")
         try write(Array(text.utf8), as: ArchiveFolder.owner)

@@ -68,7 +68,7 @@ struct ArchiveBackup: ParsableCommand {
         commandName: "backup", abstract: "Adds a base backup to the archive now.",
         discussion: """
             The backup copies every group again, so it and all later points depend on nothing that the archive held before. \
-            Waits until it can be restored. It continues if the command is interrupted.
+            Waits until it can be restored. Once it has begun, it continues if the command is interrupted.
             """)
 
     @OptionGroup var member: Member

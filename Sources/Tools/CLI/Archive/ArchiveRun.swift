@@ -28,6 +28,9 @@ struct ArchiveRun: ParsableCommand {
     @Option(help: "Seconds between verifications; 0 for none.")
     var verifyInterval: UInt32 = 0
 
+    @Option(help: "The node's data directory.")
+    var dataDirectory: String?
+
     @Flag(help: "Exit when standard input ends.")
     var endWithInput = false
 
@@ -44,7 +47,7 @@ struct ArchiveRun: ParsableCommand {
                 windowMilliseconds: Int64(retention) * 1000, backupsMin: keepBases,
                 baseMilliseconds: Int64(baseInterval) * 1000)
         )
-        let environment = Archiver.Environment(
+        var environment = Archiver.Environment(
             connect: { [member] in ClusterFeed(member) },
             openStore: { [archive] in try ObjectStores.open(archive) },
             readKeys: { [encryption] in try encryption.keys?.keys ?? [] },
@@ -53,6 +56,27 @@ struct ArchiveRun: ParsableCommand {
                 yieldToOthers()
                 return try ArchiveVerify.replay(archive, newestOnly: true).problems
             })
+        if isInDataDirectory {
+            environment.locationProblem =
+                "it is inside the node's data directory, and would be lost with it; set archive-url to other storage"
+        }
         try Archiver(url: archive, schedule, environment).run()
+    }
+
+    /// Compares inodes, so that links do not hide it. A volume that is mounted in the data directory does not count.
+    private var isInDataDirectory: Bool {
+        var (data, folder) = (stat(), stat())
+        guard archive.hasPrefix("file://"), let dataDirectory, stat(dataDirectory, &data) == 0
+        else { return false }
+        var names = archive.split(separator: "/").dropFirst()
+        func look() -> Bool { stat("/" + names.joined(separator: "/"), &folder) == 0 }
+        while !look(), !names.isEmpty { names.removeLast() }
+        while folder.st_dev == data.st_dev {
+            let inode = folder.st_ino
+            if inode == data.st_ino { return true }
+            names.append("..")
+            guard look(), folder.st_ino != inode else { break }
+        }
+        return false
     }
 }
