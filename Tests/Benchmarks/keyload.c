@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MICROSECONDS_MAX = 10000000, PIPELINE_BYTES_MAX = 60000, OVERHEAD_BYTES = 200, NOISE_BYTES = 1 << 24 };
+enum { MICROSECONDS_MAX = 10000000, PIPELINE_BYTES_MAX = 400000, OVERHEAD_BYTES = 200, NOISE_BYTES = 1 << 24 };
 
 // An expected reply: how it begins, and its whole length.
 struct reply {

@@ -35,7 +35,7 @@ def load(port, commands, window=20):
     reader = threading.Thread(target=drain)
     reader.start()
     batch = []
-    with client, contextlib.suppress(BrokenPipeError):
+    with client, contextlib.suppress(ConnectionError):
         for command in commands:
             batch.append(command)
             if len(batch) == BATCH:

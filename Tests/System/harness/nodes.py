@@ -223,6 +223,15 @@ def peak_resident(pid):
         return next(int(line.split()[1]) << 10 for line in file if line.startswith("VmHWM:"))
 
 
+def written_bytes(pid):
+    """What a process and its children have written to disks so far."""
+    with open("/proc/%d/io" % pid) as file:
+        own = next(int(line.split()[1]) for line in file if line.startswith("write_bytes:"))
+    # Linux adds a child's count only when the child has ended.
+    children = subprocess.run(["pgrep", "-P", str(pid)], stdout=subprocess.PIPE).stdout.split()
+    return own + sum(written_bytes(int(child)) for child in children)
+
+
 def cpu_seconds(pid):
     with open("/proc/%d/stat" % pid) as file:
         fields = file.read().rsplit(")", 1)[1].split()
