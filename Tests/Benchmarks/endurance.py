@@ -58,7 +58,7 @@ def overwritten(keys, times, chance):
 
 
 def run(options):
-    server, port, pid = skein(options, "--wal-max-size", "32mb", "--raft-log-cache", "16mb")
+    server, port, pid = skein(options, "--wal-max-size", "32mb", "--wal-growth-percentage", "0", "--raft-log-cache", "16mb")
     keys, live = options.live * 1000, options.live * 1e6
     try:
         fill(port, options.live, random.Random(1))

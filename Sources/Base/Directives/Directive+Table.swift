@@ -214,6 +214,7 @@ extension Directive {
         .flag("debug-spill-everything", \.storage.spillsEverything, .atStart),
         .flag("ordered-index", \.orderedIndex, .atStart),
         .bytes("wal-max-size", \.walMaxSize, 16 << 20...1 << 50, .atRunTime),
+        .integer("wal-growth-percentage", \.walGrowthPercentage, 0...1000, .atRunTime),
         .bytes("once-max-size", \.onceMaxSize, 64 << 10...256 << 20, .clusterWide),
         .milliseconds("once-timeout", \.onceTimeout, 1000...604_800_000, .clusterWide),
         .flag("active-expire", \.activeExpire, .clusterWide),

@@ -39,7 +39,7 @@ public struct Configuration: Sendable, Equatable {
     /// `auto-split`: groups split by themselves, by the four settings below.
     public var autoSplit = true
     /// `split-size`: a group with more bytes is split; 0 for never.
-    public var splitSize = 1 << 30
+    public var splitSize = 32 << 30
     /// `split-share-size`: a group with more bytes is split if that helps to spread the data; 0 for never.
     public var splitShareSize = 4 << 20
     /// `split-load`: a group with more accesses per second is split if that helps to spread them; 0 for never.
@@ -142,6 +142,8 @@ public struct Configuration: Sendable, Equatable {
     public var orderedIndex = true
     /// `wal-max-size`: the size of the log beyond which snapshots replace its beginning.
     public var walMaxSize = 1 << 30
+    /// `wal-growth-percentage`: the WAL between two snapshots, relative to the size of the keys.
+    public var walGrowthPercentage = 100
 
     /// `once-max-size`: memory limit for the client sessions of SKEIN.ONCE, in bytes per group.
     public var onceMaxSize = 32 << 20

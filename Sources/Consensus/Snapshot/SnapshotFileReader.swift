@@ -125,7 +125,10 @@ public struct SnapshotFileReader: ~Copyable {
         } else {
             chunk.append(stored)
         }
-        guard CRC32C.checksum(chunk.readable.extracting(start...)) == part.rawChecksum else {
+        let raw =
+            part.isCompressed
+            ? CRC32C.checksum(chunk.readable.extracting(start...)) : part.storedChecksum
+        guard raw == part.rawChecksum else {
             throw link.damage("checksum of its contents")
         }
     }

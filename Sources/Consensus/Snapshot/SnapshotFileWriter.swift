@@ -28,11 +28,13 @@ public struct SnapshotFileWriter: Sendable {
         let start = bytes.count
         let body = start + SnapshotFormat.chunkHeaderBytes
         bytes.append(repeating: 0, count: SnapshotFormat.chunkHeaderBytes)
-        if !Compression.compress(chunk, into: &bytes) { bytes.append(chunk) }
+        let isCompressed = Compression.compress(chunk, into: &bytes)
+        if !isCompressed { bytes.append(chunk) }
+        let stored = CRC32C.checksum(bytes.readable.extracting(body...))
         let part = ChunkHeader(
             storedBytes: bytes.count - body, rawBytes: chunk.count,
-            storedChecksum: CRC32C.checksum(bytes.readable.extracting(body...)),
-            rawChecksum: CRC32C.checksum(chunk), number: link.chunks, chain: link.checksum)
+            storedChecksum: stored, rawChecksum: isCompressed ? CRC32C.checksum(chunk) : stored,
+            number: link.chunks, chain: link.checksum)
         let checksum = part.encode(over: &bytes, at: start)
         link.pass(part, checksum: checksum, of: header)
     }

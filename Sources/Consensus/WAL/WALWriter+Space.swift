@@ -38,6 +38,13 @@ extension WALWriter {
         return segments.bytes(from: start.read.position) - segments.bytes(from: end.read.position)
     }
 
+    /// About how many bytes of the log, of all groups, there are from an entry of a group on; 0 unless it has that entry.
+    public func bytes(from index: LogIndex, of group: GroupID) -> Int {
+        fetch(group: group, from: index, upTo: index, maxBytes: 0).map {
+            segments.bytes(from: $0.read.position)
+        } ?? 0
+    }
+
     /// The group that needs the oldest entry. A snapshot of it frees the most log. O(groups).
     public var oldestHolder: GroupID? {
         var oldest: (place: WALPosition, group: GroupID)?

@@ -187,7 +187,8 @@ extension NodeHost {
             let recovered: RecoveredLog
             do throws(LogStartError) {
                 recovered = try directory.recoverLog(
-                    parameters, mayRepair: configuration.members.count > 1)
+                    parameters, mayRepair: configuration.members.count > 1,
+                    progress: progressLogger(Logger(sink)))
             } catch {
                 guard case .log = error, configuration.members.count == 1,
                     !isAlone(directory, configuration)
@@ -204,6 +205,19 @@ extension NodeHost {
             throw NodeStartError(
                 "\(error) No other node has what is lost: restore a backup, or run 'skein recover' to see what remains",
                 in: configuration.dir)
+        }
+    }
+
+    /// Logs once a second how far the WAL has been verified.
+    private static func progressLogger(_ log: Logger) -> (Int, Int) -> Void {
+        let begun = bootInstant()
+        var toldAt = begun
+        return { done, total in
+            let now = bootInstant()
+            guard done > 0, now - toldAt >= .seconds(1) else { return }
+            toldAt = now
+            let left = Int((now - begun).milliseconds) * (total - done) / done / 1000 + 1
+            log.notice("log-verifying percent=\(100 * done / total) seconds_left=\(left)")
         }
     }
 

@@ -105,6 +105,7 @@ public struct Engine: ~Copyable {
         if membership.state != .empty { groups.startSystemGroup(.restart, &peers, &context) }
         handleGroupEvents()
         arrangeGroups()
+        groups.beginReplays(&context)
         context.isLoading = groups.snapshots.isLoading
         context.liveness.isLoading = context.isLoading
         context.log(
@@ -128,6 +129,7 @@ public struct Engine: ~Copyable {
     /// Sets the time, and notes whether the process has been suspended.
     mutating func advance(to reading: ClockReading) {
         context.now = reading
+        groups.applyTimer.advance(to: reading.boot)
         if reading.boot - EngineLimits.standstill > nextDeadline {
             clients.resumedAt = reading.boot
         }

@@ -22,10 +22,16 @@ extension Groups {
         archiveReads.finish(.piece(id, offset: offset), bytes)
     }
 
+    /// Call when the replicas of the data directory have been created.
+    public mutating func beginReplays(_ context: inout NodeContext) {
+        for group in replicas.ids { snapshots.replays.begin(group, isAtStart: true) }
+        snapshots.watchReplays(replicas, wal, &context)
+    }
+
     /// Whether the WAL is far beyond what snapshots should keep it to, while one is wanted and none is being written.
     public func isSnapshotOverdue(_ context: borrowing NodeContext) -> Bool {
         snapshots.taking == nil && snapshots.isBusy
-            && wal.heldBytes / 4 > context.walBytesMax + keyBytes() / 2
+            && (wal.heldBytes - snapshots.growthBytes) / 4 > context.walBytesMax + keyBytes() / 2
     }
 
     /// The slowest follower in the group that holds the log's oldest part. Nil if none lags, or if this node does not

@@ -31,9 +31,11 @@ extension Groups {
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) -> Bool {
         replicas[group].track(context.usageTracking)
+        let logged = replicas[group].applier.loggedBytes
         let hasApplied = replicas[group].applyCommitted(
             &applyAllowance, as: context.origin, budget: context.replyBudget,
             readBytesMax: context.limits.applyReadBytes)
+        if hasApplied { noteApplied(in: group, since: logged, context) }
         if replicas[group].isReader { replicas[group].updateReaderPhase() }
         if let splitChild = replicas[group].takeSplitChild() {
             settle(splitChild, of: group, &peers, &context)
@@ -316,8 +318,8 @@ extension Groups {
         reclaim(keyBytes: keyBytes, &context)
         snapshots.proceedSnapshots(&replicas, &wal, &peers, &context)
         snapshots.limitImages(&replicas, &peers, &context)
-        if context.liveness.isLoading != snapshots.isLoading {
-            context.liveness.isLoading = snapshots.isLoading
+        if context.liveness.isLoading != snapshots.isUnfitToLead {
+            context.liveness.isLoading = snapshots.isUnfitToLead
         }
         // A replica that builds an index is never quiescent.
         var isWarmingUp = false

@@ -61,6 +61,7 @@ public struct Groups: ~Copyable {
     var promiseLimit: PromiseLimit
     /// The remaining budget for applying entries in this turn.
     public var applyAllowance: ApplyAllowance
+    public var applyTimer = ApplyTimer()
     var queryAllowance = TurnAllowance(milliseconds: 2)
     var buildAllowance = TurnAllowance(milliseconds: 1)
     public internal(set) var events: [Event] = []
@@ -154,6 +155,10 @@ public struct Groups: ~Copyable {
                 .entries(entry.group, range), succeeded ? SharedBytes(entry.takeRecords()) : nil)
         }
         let records = entry.takeRecords()
+        let logged = replicas[entry.group].applier.loggedBytes
+        defer {
+            if fetch.purpose == .apply { noteApplied(in: entry.group, since: logged, context) }
+        }
         let failure =
             switch fetch.purpose {
             case .apply:

@@ -236,6 +236,13 @@ extension Membership {
         // Smaller groups do not help a disk that cannot hold its share, and one such disk must not cause hundreds of splits.
         let share = conditions.loads.values.reduce(0) { $0 + $1.bytes } / disks.count
         conditions.smallestDiskBytes = max(share, disks.filter { $0 > 0 }.min() ?? .max)
+        var held: [UInt16: Int] = [:]
+        for group in map?.groups ?? [] {
+            for node in group.placement.target where map?.isWitness(node) == false {
+                held[node, default: 0] += conditions.loads[group.id]?.bytes ?? 0
+            }
+        }
+        conditions.fullestNodeBytes = held.values.max() ?? 0
         if context.configuration.autoSplit {
             conditions.mayMerge = context.configuration.autoMerge
             conditions.policy = SplitPolicy(

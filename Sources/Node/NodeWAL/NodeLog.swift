@@ -232,6 +232,11 @@ public struct NodeLog: ~Copyable {
     public func distance(from first: LogIndex, to last: LogIndex, of group: GroupID) -> Int {
         writer.distance(from: first, to: last, of: group)
     }
+    /// See `WALWriter.bytes(from:of:)`.
+    public func bytes(from index: LogIndex, of group: GroupID) -> Int {
+        writer.bytes(from: index, of: group)
+    }
+
     public func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
 
     public func checkInvariants() {

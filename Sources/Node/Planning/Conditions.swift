@@ -39,12 +39,16 @@ public struct Conditions: Sendable {
     public var awaitsLoads = false
     /// See `GroupLoad.slight`.
     public var slight = GroupLoad.slight
+    /// The size of the groups on the node that has most.
+    public var fullestNodeBytes = 0
 
     public init() {}
 
-    /// The largest group that the disks should hold. A new snapshot needs free space for the whole group, beside the previous
-    /// snapshots of all groups and the log.
-    public var groupBytesMax: Int { smallestDiskBytes / 8 }
+    /// The largest group that the disks should hold. A new snapshot needs free space for the whole group and for the log that is
+    /// written meanwhile, beside the previous snapshots of all groups. So one group may take two sevenths of a disk.
+    public var groupBytesMax: Int {
+        max(smallestDiskBytes / 8, (smallestDiskBytes - fullestNodeBytes / 2 * 3) / 2)
+    }
 
     /// The sum of the groups' peaks, which include their present metrics.
     func peak(of groups: [ClusterMap.Group]) -> GroupLoad {

@@ -7,10 +7,13 @@ public import Snapshot
 public struct StoredSnapshot {
     public let id: SnapshotID
     public let fileBytes: Int
+    /// Its size before compression.
+    let rawBytes: Int
 
     public init(_ summary: SnapshotSummary) {
         id = summary.id
         fileBytes = summary.fileBytes
+        rawBytes = summary.rawBytes
     }
 }
 
@@ -45,6 +48,8 @@ public struct GroupSnapshots {
     var grantedAt: Instant?
     /// On the leader: the replica that has the permit, and when that was granted or last renewed.
     public var holder: (node: NodeID, since: Instant)?
+    /// On the leader: no new permit is granted before this time, because a split or merge is waiting.
+    var withheldUntil = Instant(nanoseconds: .min)
     /// On a follower: the snapshot being received.
     var receiving: Receiving?
     /// On the leader and its delegates: the transfers to followers.
@@ -151,10 +156,12 @@ public final class SnapshotTaking {
     var waitingSince: Instant?
     /// The image waits for a cold value.
     var awaitsValue = false
-    /// The group's `loggedBytes` when the last slice was written.
-    private var loggedBefore = 0
+    var pace: SnapshotPace
+    /// The group is large, and applies nothing until the image is complete.
+    var pausesLong = false
 
-    init(_ header: SnapshotHeader, image: consuming StateImage, now: Instant) {
+    init(_ header: SnapshotHeader, image: consuming StateImage, dataBytes: Int, now: Instant) {
+        pace = SnapshotPace(dataBytes: dataBytes)
         self.header = header
         self.image = image
         startedAt = now
@@ -165,12 +172,6 @@ public final class SnapshotTaking {
 
     /// Whether the host can take more chunks.
     var hasCapacity: Bool { !isFinished && given - written < SnapshotLimits.chunksAheadMax }
-
-    /// How much the group has logged since the last slice.
-    func growth(to loggedBytes: Int) -> Int {
-        defer { loggedBefore = loggedBytes }
-        return max(0, loggedBytes - loggedBefore)
-    }
 
     /// Takes the next chunk for the host.
     func takeChunk(_ count: Int) -> SharedBytes {
@@ -202,18 +203,25 @@ public final class SnapshotLoad {
     let isAtStart: Bool
     let startedAt: Instant
     private(set) var loadedBytes = 0
+    private(set) var remainingBytes: Int
+    /// The transfer that brought it, if its sender is told `installed` only after the load.
+    var unconfirmed: GroupSnapshots.Receiving?
     private var toldAt: Instant
 
     init(_ stored: StoredSnapshot, isAtStart: Bool, now: Instant) {
         id = stored.id
+        remainingBytes = stored.rawBytes
         self.isAtStart = isAtStart
         startedAt = now
         toldAt = now
     }
 
-    func loaded(_ bytes: Int) { loadedBytes += bytes }
+    func loaded(_ bytes: Int) {
+        loadedBytes += bytes
+        remainingBytes -= bytes
+    }
 
-    /// Whether to log the progress now.
+    /// Whether to tell the sender now that the load continues.
     func mustTell(now: Instant) -> Bool {
         guard now - toldAt >= Self.tellInterval else { return false }
         toldAt = now

@@ -42,10 +42,12 @@ extension Snapshotter {
             return false
         }
         if load.mustTell(now: context.now.boot) {
-            context.log(.notice, "snapshot-loading id=\(id) bytes=\(load.loadedBytes)")
+
+            reportLoad(load, isComplete: false, replicas, &peers)
         }
         guard isLast else { return false }
         replicas[group].endLoading(upTo: id.index)
+        reportLoad(load, isComplete: true, replicas, &peers)
         endLoad(of: group)
         context.log(
             .notice,

@@ -349,8 +349,33 @@ extension Snapshotter {
             dropUnread(group)
             beginLoading(
                 StoredSnapshot(summary), into: group, isAtStart: false, &replicas, &peers, &context)
+            // A learner would be promoted during the load. If all voters are replaced, none could then serve.
+            if summary.rawBytes > Replays.longBytes,
+                !replicas[group].core.members.isVoter(context.id),
+                context.map?.placement(of: group.raw)?.voters.contains(context.id.raw) != true
+            {
+                let load = groups[group].loading
+                load?.unconfirmed = receiving
+                return
+            }
         }
         tellInstalled(id, leaderTerm: receiving.leaderTerm, to: receiving.from, replicas, &peers)
+    }
+
+    /// Keeps the transfer of a snapshot alive while a learner loads it, and completes it afterwards.
+    func reportLoad(
+        _ load: SnapshotLoad, isComplete: Bool, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers
+    ) {
+        guard let transfer = load.unconfirmed else { return }
+        if isComplete {
+            tellInstalled(
+                load.id, leaderTerm: transfer.leaderTerm, to: transfer.from, replicas, &peers)
+        } else {
+            tell(
+                .wants, load.id, leaderTerm: transfer.leaderTerm, to: transfer.from,
+                offset: transfer.fileBytes, &peers)
+        }
     }
 
     /// Tells the leader that the snapshot is installed, even if it was not needed. The leader

@@ -1,3 +1,4 @@
+internal import Tiering
 public import Bytes
 internal import Cluster
 internal import Commands
@@ -14,15 +15,15 @@ internal import WAL
 
 /// Writes snapshots of this node's replicas, and truncates the log that the snapshots replace.
 ///
-/// A group's snapshot is due when its log has grown by a third of `wal-max-size` since the last
-/// one, or when the whole log is near its limit and the group holds its oldest part. A node writes
+/// A group's snapshot is due when its log has grown by a third of `wal-max-size` or by `LogGrowth` since the last one, when its
+/// commands would take long to replay, or when the whole log is near its limit and the group holds its oldest part. A node writes
 /// one snapshot at a time, and so does each group: its leader decides which replica has the permit.
 /// Otherwise two of three replicas might be busy at once, and commands would have to wait for one
 /// of them. The permit is a lease that its holder renews while it writes. So it also ends if the holder
 /// is removed, restarts or cannot begin, and if its message is lost.
 ///
 /// The log is truncated to the snapshot *before* the newest. If the newest turns out to be damaged, the older one and
-/// the log still restore the state. If the log has outgrown its limit, it is truncated to the newest instead, and older
+/// the log still restore the state. If the log has outgrown `wal-max-size`, it is truncated to the newest instead, and older
 /// snapshots that no longer connect to the log are removed. So disk use is bounded by the size of the data and the log
 /// written during two snapshot intervals.
 extension Snapshotter {
@@ -74,6 +75,8 @@ extension Snapshotter {
     /// A replica that has been writing for this long is considered stuck, and stops renewing its permit.
     private static let turnTimeMax = Interval.seconds(600)
 
+    /// `Applier.slowTime` of all groups together, from which on a snapshot is due.
+    private static let slowTimeMax = Interval.seconds(20)
     private static let retryTime = Interval.seconds(30)
     /// The same for the first snapshot of a group that was split off.
     private static let unsavedRetryTime = Interval.seconds(3)
@@ -84,8 +87,10 @@ extension Snapshotter {
         _ replicas: inout LocalReplicas, _ wal: inout NodeLog, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
+        watchReplays(replicas, wal, &context)
         if beginCheck(now: context.now.boot) {
             wal.findOldestHolder()
+            measureGroups(replicas, context)
             renewPermit(replicas, &peers, context)
             expirePermits(renewedBefore: context.now.boot - Self.permitLease)
             for group in isLogPressed(wal, context) ? replicas.ids : replicas.active {
@@ -100,6 +105,40 @@ extension Snapshotter {
                 now: context.now.boot, isDiskTight: context.capacity.onDisk != .ample)
         }
         writeSnapshot(&replicas, context)
+    }
+
+    /// The size up to which the WAL is kept for followers that are behind.
+    public func logBytesMax(_ context: borrowing NodeContext) -> Int {
+        context.walBytesMax + 2 * growthBytes
+    }
+
+    /// Updates `growthBytes`, and requests a snapshot of the slowest group if a replay would take too long.
+    private mutating func measureGroups(
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) {
+        let (host, cold) = (context.diagnostics.host, context.tier?.storedBytes ?? 0)
+        // The value store takes up to twice the size of its values.
+        var growth = LogGrowth(
+            percentage: context.configuration.walGrowthPercentage, baseBytes: context.walBytesMax,
+            keyBytes: 0, snapshotBytes: cold,
+            diskBytes: host.diskTotalBytes > 0
+                ? host.diskUsedBytes + host.diskFreeBytes - 2 * cold : nil)
+        var (slowTime, slowest) = (Interval(nanoseconds: 0), GroupID?.none)
+        for group in replicas.ids.data where !replicas[group].state.isRetired {
+            guard !replicas[group].isWitness else {
+                growth.keyBytes += context.cluster.loads[group.raw]?.load.bytes ?? 0
+                continue
+            }
+            let bytes = replicas[group].liveBytes + (groups[group].loading?.remainingBytes ?? 0)
+            growth.keyBytes += bytes
+            growth.snapshotBytes += bytes
+            slowTime = slowTime + replicas[group].applier.slowTime
+            if replicas[group].applier.slowTime >= replicas[slowest ?? group].applier.slowTime {
+                slowest = group
+            }
+        }
+        growthBytes = context.capacity.onDisk == .ample ? growth.bytes : 0
+        if slowTime >= Self.slowTimeMax, !replays.delaysStart, let slowest { want(slowest) }
     }
 
     /// Whether the WAL is near `wal-max-size` or the disk is nearly full. Idle groups may then have to free space too.
@@ -137,7 +176,13 @@ extension Snapshotter {
         guard replicas[group].state.applied > newest, !replicas[group].state.isRetired else {
             return false
         }
-        if replicas[group].applier.loggedBytes >= context.walBytesMax / 3 { return true }
+        // A snapshot would only delay the end of the replay.
+        if replays.delaysStart, context.capacity.onDisk == .ample { return false }
+        // A witness's snapshots cost nothing.
+        let growth = replicas[group].isWitness ? 0 : growthBytes
+        if replicas[group].applier.loggedBytes >= max(context.walBytesMax / 3, growth) {
+            return true
+        }
         // Its first snapshot has failed. Until it has one, its parents' logs stay, even if they fill the disk.
         if unsaved[group] != nil { return true }
         // While the log cannot be truncated to this snapshot, another one would free nothing.
@@ -152,8 +197,15 @@ extension Snapshotter {
             let segment = WALLimits.segmentBytes(forLogOf: context.configuration.walMaxSize)
             return wal.bytesHeld(by: group) >= 2 * segment
         }
-        return wal.heldBytes > context.walBytesMax / 4 * 3
-            && wal.oldestHolder == group
+        let limit = context.walBytesMax / 4 * 3
+        guard wal.oldestHolder == group, wal.heldBytes > limit else { return false }
+        guard growth > 0 else { return true }
+        // A small group is cheap to write, and should not pin the long log that the large ones are allowed.
+        let share = min(growth, 8 * replicas.ids.count * replicas[group].liveBytes)
+        let freed =
+            wal.bytes(from: newest + 1, of: group)
+            - wal.bytes(from: replicas[group].state.applied + 1, of: group)
+        return freed > limit + share
     }
 
     private mutating func considerSnapshot(
@@ -179,15 +231,24 @@ extension Snapshotter {
             return
         }
         // The permit only protects latency. A slow holder must not fill this node's disk.
-        let fileBytes = groups[group].durable.first?.fileBytes ?? 0
+        let fileBytes = min(groups[group].durable.first?.fileBytes ?? 0, context.walBytesMax)
         let cannotWait =
-            wal.oldestHolder == group && wal.heldBytes / 2 > context.walBytesMax + fileBytes
+            wal.oldestHolder == group
+            && wal.heldBytes - growthBytes > 2 * (context.walBytesMax + fileBytes)
+            || replicas[group].applier.slowTime > Self.slowTimeMax + .seconds(10)
+        let pausesLong =
+            replicas[group].applier.pausesForImage && replicas[group].liveBytes > Replays.longBytes
+        if pausesLong, !cannotWait, replicas[group].isLeader {
+            replicas[group].transferLeadership(context.moment)
+            if replicas[group].core.isTransferring { return }
+        }
         guard !replicas[group].isRunningScript,
             cannotWait || hasPermit(group, replicas, &peers, context)
         else {
             return
         }
         beginSnapshot(group, &replicas, &context)
+        if let taking { taking.pausesLong = pausesLong }
     }
 
     /// Whether this replica may write a snapshot now. Asks the leader if necessary.
@@ -195,7 +256,8 @@ extension Snapshotter {
         _ group: GroupID, _ replicas: borrowing LocalReplicas, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) -> Bool {
-        if peers.isEmpty || groups[group].grantedAt != nil { return true }
+        if peers.isEmpty { return context.now.boot >= groups[group].withheldUntil }
+        if groups[group].grantedAt != nil { return true }
         // A witness writes only an outline, which is too cheap to need a permit.
         if replicas[group].isWitness { return true }
         // No command waits for a read replica, and no voter should wait for its permit.
@@ -257,7 +319,9 @@ extension Snapshotter {
         -> SnapshotTaking?
     {
         guard let header = snapshotHeader(of: group, replicas, context) else { return nil }
-        return SnapshotTaking(header, image: replicas[group].beginImage(), now: context.now.boot)
+        return SnapshotTaking(
+            header, image: replicas[group].beginImage(), dataBytes: replicas[group].liveBytes,
+            now: context.now.boot)
     }
 
     /// The replica has just applied a backup's mark. Its current state becomes its next snapshot.
@@ -278,33 +342,50 @@ extension Snapshotter {
     ) {
         guard let taking else { return }
         let group = taking.group
-        let grown = taking.growth(to: replicas[group].applier.loggedBytes)
+        let grown = taking.pace.charge(
+            loggedBytes: replicas[group].applier.loggedBytes,
+            slowTime: replicas[group].applier.slowTime)
         var budget = min(
-            max(context.limits.snapshotBytesPerTurn, EngineLimits.snapshotBytesPerLogged * grown),
+            max(
+                context.limits.snapshotBytesPerTurn, EngineLimits.snapshotBytesPerLogged * grown,
+                taking.pace.debt),
             EngineLimits.snapshotBytesPerTurnMax)
         while budget > 0, taking.hasCapacity {
             let before = taking.stream.count
             let slice = min(budget, SnapshotLimits.chunkBytes)
             let isOver = replicas[group].continueImage(
                 &taking.image, into: &taking.stream, budget: slice)
-            budget -= max(taking.stream.count - before, 1024)
+            let done = max(taking.stream.count - before, 1024)
+            budget -= done
+            taking.pace.pay(done)
             giveChunks(isOver: isOver)
             taking.awaitsValue = replicas[group].state.context.keyspace.isImageAwaitingValue
             if taking.awaitsValue { break }
         }
+        // A leader holds new writes instead, and so keeps serving reads.
+        let awaits = isPacing(context) && !replicas[group].isLeader
+        if replicas[group].applier.awaitsImage != awaits {
+            replicas[group].applier.awaitsImage = awaits
+        }
     }
 
-    /// Whether the group's writes must wait for its snapshot: since the snapshot began, the log has
-    /// grown by more than `wal-max-size` plus half of the bytes written so far.
-    ///
-    /// The log reaches back to the start of the previous snapshot. This limit keeps it shorter than
-    /// the data plus twice `wal-max-size`, however slowly snapshots are written.
+    private func isPacing(_ context: borrowing NodeContext) -> Bool {
+        guard let taking else { return false }
+        return taking.pace.holdsWrites && !taking.isFinished
+            && context.capacity.disk.condition != .stalled
+    }
+
+    /// Whether the group's writes must wait for its snapshot: see `SnapshotPace`. They also wait when the log has grown, since the
+    /// snapshot began, by more than `wal-max-size` plus the bytes written so far, or half of them beyond `growthBytes`. That
+    /// bounds the log however slowly snapshots are written.
     public func outrunsSnapshot(
         _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> Bool {
         guard let taking, taking.group == group else { return false }
         let written = taking.given * SnapshotLimits.chunkBytes
-        return replicas[group].applier.loggedBytes > context.walBytesMax + written / 2
+        return isPacing(context)
+            || replicas[group].applier.loggedBytes > context.walBytesMax
+                + max(written / 2, min(written, growthBytes))
     }
 
     // MARK: Ending
@@ -429,10 +510,14 @@ extension Snapshotter {
                     // Keep the log after the snapshot that is being sent. Otherwise the follower
                     // would need another snapshot after this one, and so on. The larger the file,
                     // the longer it takes to send, and the longer the log may become meanwhile.
-                    if wal.heldBytes < 2 * context.walBytesMax + sending.fileBytes {
+                    if wal.heldBytes < logBytesMax(context) + context.walBytesMax
+                        + sending.fileBytes
+                    {
                         target = min(target, sending.delegation?.floor ?? sending.id.index)
                     }
-                } else if !isLong, !isTight, follower.state == .replicate {
+                } else if wal.heldBytes <= logBytesMax(context), !isTight,
+                    follower.state == .replicate
+                {
                     target = min(target, follower.match)
                 }
             }
@@ -513,7 +598,12 @@ extension Snapshotter {
         }
         guard imaging > 0 else { return }
         for group in groups.active where replicas[group].state.context.keyspace.isImaging {
-            if replicas[group].limitImage(toBytes: context.capacity.memory.imageBytes / imaging) {
+            let limit = context.capacity.memory.imageBytes / imaging
+            if let taking, taking.group == group {
+                taking.pace.isMemoryShort =
+                    replicas[group].state.context.keyspace.imageHeldBytes > limit / 2
+            }
+            if replicas[group].limitImage(toBytes: limit) {
                 continue
             }
             abandonSnapshot(
@@ -526,12 +616,12 @@ extension Snapshotter {
     }
 
     /// How far the group's log may be truncated. Snapshots can follow each other within moments, so without this limit
-    /// even an archiver that keeps up would miss entries. It never lets the WAL grow beyond 1.5 times its limit.
+    /// even an archiver that keeps up would miss entries. It never lets the WAL grow beyond its limit by more than half of `wal-max-size`.
     func truncationLimit(
         of group: GroupID, _ wal: borrowing NodeLog, _ context: borrowing NodeContext
     ) -> LogIndex {
         guard let awaitedArchive, context.capacity.onDisk == .ample,
-            wal.heldBytes < context.walBytesMax / 2 * 3
+            wal.heldBytes < logBytesMax(context) + context.walBytesMax / 2
         else { return .max }
         return awaitedArchive.position(of: group.raw)
     }
@@ -605,8 +695,7 @@ extension Snapshotter {
             return cutLog(of: group, after: min(wanted, held.byAll), &replicas, wal, &context)
         }
         let isFull =
-            wal.bytesHeld(by: group) > context.walBytesMax
-            || context.capacity.onDisk != .ample
+            wal.bytesHeld(by: group) > logBytesMax(context) || context.capacity.onDisk != .ample
         guard isFull, held.byLeader >= first else { return }
         context.log(
             .warning,

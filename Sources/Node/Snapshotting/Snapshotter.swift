@@ -16,6 +16,9 @@ public struct Snapshotter: ~Copyable {
     /// What the archive has, while the log is kept for it: see `truncationLimit`.
     public var awaitedArchive: ArchiveProgress?
     var moveBudget = MoveBudget()
+    public var replays = Replays()
+    /// `LogGrowth.bytes` as of the last check.
+    public internal(set) var growthBytes = 0
     /// Commands for the host's snapshot thread, in order.
     private var commands: [SnapshotCommand] = []
     /// Replicas that are still loading their snapshot after the start.
@@ -56,8 +59,8 @@ public struct Snapshotter: ~Copyable {
     /// Whether the current snapshot needs another event loop turn.
     public var hasWork: Bool { taking.map { $0.hasCapacity && !$0.awaitsValue } ?? false }
 
-    /// Whether replicas still load their snapshot after the start. Clients get -LOADING until then.
-    public var isLoading: Bool { loadsAtStart > 0 }
+    /// Whether replicas still load their snapshot or replay a long log after the start. Clients get -LOADING until then.
+    public var isLoading: Bool { loadsAtStart > 0 || replays.delaysStart }
 
     /// Asks for the next chunk of a load, or leaves that to `resumeLoads` while spilling lags.
     mutating func loadMore(_ id: SnapshotID, isHeld: Bool) {
@@ -167,9 +170,18 @@ public struct Snapshotter: ~Copyable {
 
     /// As leader, gives a replica the permit, or renews it. Returns false if another replica has it.
     mutating func grant(_ group: GroupID, to node: NodeID, now: Instant) -> Bool {
-        guard groups[group].holder?.node ?? node == node else { return false }
+        guard groups[group].holder.map({ $0.node == node }) ?? (now >= groups[group].withheldUntil)
+        else { return false }
         groups[group].holder = (node, now)
         return true
+    }
+
+    /// As leader, returns whether no replica is writing a snapshot. Otherwise no further one begins until the caller has asked
+    /// again: under heavy writes the replicas would take turns without a break, and a split or merge would wait for ever.
+    public mutating func awaitBreak(in group: GroupID, now: Instant) -> Bool {
+        guard groups[group].holder != nil else { return true }
+        groups[group].withheldUntil = now + .seconds(3)
+        return false
     }
 
     /// As leader, takes the permit back: from one replica, or from whichever has it.
@@ -362,6 +374,7 @@ public struct Snapshotter: ~Copyable {
         invariant(groups[group].loading == nil, "\(group) loads two snapshots at a time")
         groups[group].loading = SnapshotLoad(stored, isAtStart: isAtStart, now: now)
         if isAtStart { loadsAtStart += 1 }
+        replays.begin(group, isAtStart: isAtStart)
         ask(.load(stored.id))
         ask(.loadMore(stored.id))
     }

@@ -79,7 +79,7 @@ public struct Directive: Hashable, Sendable {
         "split-load": "50000",
         "split-max-groups": "128",
         "split-share-size": "4mb",
-        "split-size": "1gb",
+        "split-size": "32gb",
         "stream-idmp-duration": "100",
         "stream-idmp-maxsize": "100",
         "stream-node-max-bytes": "4096",
@@ -141,5 +141,6 @@ public struct Directive: Hashable, Sendable {
         "tracking-max-staleness": "1000",
         "tracking-table-max-keys": "1000000",
         "wal-max-size": "1gb",
+        "wal-growth-percentage": "100",
     ]
 }

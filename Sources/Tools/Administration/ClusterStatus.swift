@@ -24,6 +24,8 @@ public struct ClusterStatus: Sendable {
         /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`, `disk-slow`, `disk-stalled`, `snapshot-overdue`; `outside` if it
         /// takes no part in the cluster; without a reply `down`, or `unreachable` if other nodes hear it.
         public let state: String
+        /// Such as `40% loaded, 25 s left`; nil unless it is loading a snapshot or replaying a long log.
+        public let loadProgress: String?
         /// The peers that it reaches only through another member. Stopping that member would separate them.
         public let relayed: [String]
         /// The running peers whose heartbeats it does not get. They could not elect a leader together.
@@ -151,7 +153,7 @@ public struct ClusterStatus: Sendable {
             return Node(
                 member: member,
                 state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
-                relayed: own?.relayed ?? [],
+                loadProgress: own?.loadProgress, relayed: own?.relayed ?? [],
                 unheard: (own?.members ?? []).filter { peer in
                     !peer.isHeard && !peer.flags.contains("drained")
                         && replies.contains { $0.number == peer.number && $0.state == "up" }

@@ -78,6 +78,8 @@ public struct NodeStatus: Sendable {
     public let fileDiffers: [String]
     /// The fingerprints of the cluster secrets that it has loaded, with the one in use first.
     public let secrets: [String]
+    /// Such as `40% loaded, 25 s left`; nil unless it is loading a snapshot or replaying a long log.
+    let loadProgress: String?
     let settingsVersion: Int
     /// Why it refuses or holds writes, such as `import-mode` or `memory-full`.
     let refusals: [String]
@@ -129,6 +131,10 @@ public struct NodeStatus: Sendable {
                 engine: $0, status: own.text("storage-status"),
                 coldBytes: own.integer("cold-bytes"), hits: own.integer("hits"),
                 misses: own.integer("misses"), loadP99: own.integer("load-p99"))
+        }
+        let left = own.integer("load-seconds-left")
+        loadProgress = own["loaded-percent"].map {
+            "\($0)% loaded" + (left > 0 ? ", \(left) s left" : "")
         }
         relayed = own.words("relayed")
         fileDiffers = own.words("file-differs")

@@ -82,6 +82,7 @@ struct Status: ParsableCommand {
     static func state(of node: ClusterStatus.Node) -> String {
         ([Style.state(node.state)] + node.member.flags + node.relayed.map { "relayed-to-\($0)" }
             + (node.hasOldSettings ? ["old-settings"] : [])).joined(separator: ",")
+            + (node.loadProgress.map { " (\($0))" } ?? "")
     }
 
     private static let storageProblems = [

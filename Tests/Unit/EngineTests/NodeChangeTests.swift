@@ -91,7 +91,9 @@ import WAL
     }
 
     @Test func `a node joins with a snapshot, and restarts from it`() throws {
-        let cluster = try EngineCluster.formed { $0.walMaxSize = 1 << 20 }
+        let cluster = try EngineCluster.formed {
+            ($0.walMaxSize, $0.walGrowthPercentage) = (1 << 20, 0)
+        }
         let client = try cluster.open(0)
         let value = String(repeating: "v", count: 10_000)
         for round in 0..<4 {

@@ -126,7 +126,9 @@ import Testing
     }
 
     @Test func `a reply survives the leader, every process and the log`() throws {
-        let cluster = try EngineCluster.formed { $0.walMaxSize = 96 << 10 }
+        let cluster = try EngineCluster.formed {
+            ($0.walMaxSize, $0.walGrowthPercentage) = (96 << 10, 0)
+        }
         let follower = cluster.follower()
         let client = try cluster.open(follower)
         let session = try open(cluster, client)

@@ -139,7 +139,7 @@ import Testing
 
     @Test func `a read is refused if a snapshot skips its position in the log`() throws {
         let cluster = try EngineCluster.formed {
-            $0.walMaxSize = 96 << 10
+            ($0.walMaxSize, $0.walGrowthPercentage) = (96 << 10, 0)
             $0.requestTimeout = .seconds(600)
         }
         let (leader, node) = (cluster.leader()!, cluster.follower())

@@ -15,7 +15,9 @@ import Testing
     static func cluster(nodes: Int = 3, groups: Int = 1, wal: Int = 96 << 10) throws
         -> EngineCluster
     {
-        try EngineCluster.formed(nodes: nodes, groups: groups) { $0.walMaxSize = wal }
+        try EngineCluster.formed(nodes: nodes, groups: groups) {
+            ($0.walMaxSize, $0.walGrowthPercentage) = (wal, 0)
+        }
     }
 
     /// A text that does not compress.

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 internal import Commands
 internal import RESP
 internal import Raft
@@ -13,10 +13,14 @@ public struct Applier: ~Copyable {
 
     /// Approximate log bytes of the entries applied since the last snapshot.
     public internal(set) var loggedBytes = 0
+    /// How much longer than plain commands those entries took to apply. A start would spend that time again.
+    public var slowTime = Interval(nanoseconds: 0)
+    /// A follower's backpressure: nothing is applied until the image in progress has advanced.
+    public var awaitsImage = false
     /// More entries are committed than one turn may apply.
     var hasMoreToApply = false
     /// The last image had no memory for old values. Nothing is applied during the next one, so that it needs none.
-    var pausesForImage = false
+    public internal(set) var pausesForImage = false
     var loadAhead = LoadAhead()
     /// Committed entries are being read back from disk.
     private(set) var isFetching = false
@@ -35,6 +39,11 @@ public struct Applier: ~Copyable {
         replayEnd = lastIndex
     }
 
+    /// Call when an image begins, or the state is emptied.
+    mutating func resetSnapshotCounts() {
+        (loggedBytes, slowTime, awaitsImage) = (0, Interval(nanoseconds: 0), false)
+    }
+
     /// Whether the node must act on the newest applied entry before the next one.
     private static func isPaused(_ state: borrowing ReplicatedState, _ delivery: borrowing Delivery)
         -> Bool
@@ -48,7 +57,7 @@ public struct Applier: ~Copyable {
         _ allowance: inout ApplyAllowance, isLeader: Bool, _ core: borrowing RaftCore,
         _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) -> LogIndex? {
-        if pausesForImage, state.context.keyspace.isImaging { return nil }
+        if pausesForImage || awaitsImage, state.context.keyspace.isImaging { return nil }
         let tier = state.tier
         if let tier, let records = fetched {
             guard !loadAhead.holds(state.applied + 1, tier, isLeader: isLeader) else { return nil }

@@ -8,11 +8,19 @@ internal import Store
 extension Replica {
     // MARK: Writing
 
+    /// The memory of its keys, without garbage and without the old values that an image keeps.
+    public var liveBytes: Int {
+        max(
+            0,
+            state.context.keyspace.memoryBytes - state.context.keyspace.garbageBytes
+                - state.context.keyspace.imageHeldBytes)
+    }
+
     /// Begins an image of the state as it is now. Changed values are kept until the image includes them.
     public mutating func beginImage() -> StateImage {
         invariant(hasState && !isRunningScript, "an image of an incomplete state")
         invariant(!state.isRetired, "an image without the keys that a merge needs")
-        applier.loggedBytes = 0
+        applier.resetSnapshotCounts()
         if isWitness { return StateImage(outlineOf: state) }
         return StateImage(of: &state)
     }
@@ -76,13 +84,20 @@ extension Replica {
         state.refuseSkippedReads(&delivery)
     }
 
+    /// Whether it has applied all committed entries and those that its log had at the start, or must wait for a snapshot.
+    public var hasReplayedLog: Bool {
+        !isLoading
+            && (lacksState
+                || state.applied >= max(core.commit, min(core.lastIndex, applier.replayEnd)))
+    }
+
     public mutating func abandonLoading() { loader = nil }
 
     /// Empties the state: a snapshot or the log will make it again.
     public mutating func forgetState() {
         abandonScripts()
         state.reset()
-        applier.loggedBytes = 0
+        applier.resetSnapshotCounts()
     }
 
     /// Takes the keys of a replica that has left the node, so that `reclaim` frees them in slices.

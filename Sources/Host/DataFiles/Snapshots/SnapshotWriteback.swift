@@ -23,10 +23,10 @@ struct SnapshotWriteback {
     private var finished = 0
 
     /// Writeback is started in stretches of this size, long enough for efficient writes.
-    private static let stretchBytes = 1 << 20
+    private static let stretchBytes = 512 << 10
     private static let pageBytes = 4096
-    /// Limit of started but incomplete writeback.
-    private static let unwrittenMax = 8 << 20
+    /// Limit of started but incomplete writeback. A sync of the log may have to wait for all of it.
+    private static let unwrittenMax = 1 << 20
 
     init(
         descriptor: Int32, path: String, isReadSoon: Bool, reservedBytes: Int,

@@ -8,7 +8,8 @@ internal import WAL
 /// A new file is filled with zeros, not only allocated: a sync after a write to allocated but never
 /// written blocks also has to journal that they are written now. Measured on ext4 over virtio, 2
 /// KiB per sync: p50 151 us allocated, 110 us filled (PostgreSQL fills its log files for the same
-/// reason). The filling doubles the bytes written to the disk. Released files have been written
+/// reason). The filling doubles the bytes written to the disk, so it is left out while batches are large.
+/// Released files have been written
 /// already, so a few of them are kept for reuse; the others are removed.
 ///
 /// When the disk is full it retries every second and reports that once. Any other error in a file
@@ -29,6 +30,7 @@ final class LogFilePreparer: Sendable {
     private struct State {
         /// The segment to prepare, or the one in preparation.
         var wanted: (segment: UInt64, capacity: Int)?
+        var fills = true
         var isBusy = false
         /// The log thread is waiting: use the file without filling the rest.
         var isHurried = false
@@ -82,8 +84,9 @@ final class LogFilePreparer: Sendable {
     }
 
     /// Starts to prepare `segment`. No other segment may be in preparation.
-    func prepare(_ segment: UInt64, capacity: Int) {
+    func prepare(_ segment: UInt64, capacity: Int, fills: Bool) {
         monitor.update { state in
+            state.fills = fills
             state.ready = nil
             state.wanted = (segment, capacity)
         }
@@ -197,7 +200,7 @@ final class LogFilePreparer: Sendable {
                 do throws(FileError) {
                     let file = try make(segment, capacity: capacity, directory, monitor)
                     try file.fillWithZeros(upTo: capacity) {
-                        monitor.withLock { $0.isStopping || $0.isHurried }
+                        monitor.withLock { $0.isStopping || $0.isHurried || !$0.fills }
                     }
                     monitor.update { state in
                         state.ready = file

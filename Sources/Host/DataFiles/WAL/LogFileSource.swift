@@ -15,6 +15,9 @@ public final class LogFileSource: WALSource {
     /// The last file read stays open: recovery reads the segments in order.
     private var open: (segment: UInt64, descriptor: Int32)?
 
+    /// Called with the position in `segments` and their count, whenever the batches of another segment are read.
+    fileprivate var onProgress: (Int, Int) -> Void = { _, _ in }
+
     /// Lists the segments and syncs whatever the last run left unsynced (R1 of the format).
     public init(_ directory: DataDirectory) throws(FileError) {
         self.directory = directory
@@ -78,6 +81,11 @@ public final class LogFileSource: WALSource {
     public func read(_ position: WALPosition, count: Int, into bytes: inout ByteBuffer)
         throws(WALError)
     {
+        if open?.segment != position.segment, position.offset > 0,
+            let at = segments.firstIndex(of: position.segment)
+        {
+            onProgress(at, segments.count)
+        }
         let descriptor = try descriptor(of: position.segment)
         guard readFully(descriptor, at: position.offset, count: count, into: &bytes) else {
             throw .unreadable(position, errno: errno)
@@ -93,6 +101,7 @@ public final class LogFileSource: WALSource {
         guard descriptor >= 0 else {
             throw .unreadable(WALPosition(segment: segment, offset: 0), errno: errno)
         }
+        posix_fadvise(descriptor, 0, 0, POSIX_FADV_SEQUENTIAL)
         open = (segment, descriptor)
         return descriptor
     }
@@ -141,11 +150,16 @@ extension DataDirectory {
     ///
     /// - Parameter mayRepair: whether a damaged log may be cut because other nodes have what it
     ///   held. What follows the damage is then set aside (`removeSetAside`).
-    public func recoverLog(_ parameters: WALParameters, mayRepair: Bool = false)
+    /// - Parameter progress: gets the number of segments that have been read, and their total.
+    public func recoverLog(
+        _ parameters: WALParameters, mayRepair: Bool = false,
+        progress: @escaping (Int, Int) -> Void = { _, _ in }
+    )
         throws(LogStartError) -> RecoveredLog
     {
         let source: LogFileSource
         do throws(FileError) { source = try LogFileSource(self) } catch { throw .file(error) }
+        source.onProgress = progress
         let log: RecoveredLog
         do throws(WALError) {
             log = try readLog(source, parameters, mayRepair: mayRepair)

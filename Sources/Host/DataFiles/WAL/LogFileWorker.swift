@@ -14,8 +14,14 @@ struct LogWorker: ~Copyable {
     private let report: @Sendable (LogThread.Event) -> Void
 
     private var file: LogFile?
-    /// The part of `file` that is allocated but was never written, if this thread had to create the file.
+    /// The part of `file` that is allocated but was never written.
     private var unfilled = 0..<0
+    /// Whether the preparer fills the next file with zeros.
+    private var isNextFilled = true
+    /// A moving average of the batches' sizes.
+    private var batchBytes = 0
+    /// Only the sync of a small batch gains noticeably from zeros, which double the bytes written.
+    private var areBatchesSmall: Bool { batchBytes < 4096 }
     private var markFile: LogMarkFile?
     /// Used only in the relaxed modes.
     private var writtenFile: LogMarkFile?
@@ -172,7 +178,8 @@ struct LogWorker: ~Copyable {
             }
         }
         spaceIsBack()
-        if options.mode == .always { fillAhead(of: batch, in: file) }
+        batchBytes += (batch.bytes.count - batchBytes) / 64
+        if options.mode == .always, areBatchesSmall { fillAhead(of: batch, in: file) }
         // The first batch of a run: everything before it is synced.
         if written == 0 { synced = batch.number - 1 }
         written = batch.number
@@ -180,7 +187,7 @@ struct LogWorker: ~Copyable {
         if let copy = batch.stateCopy { stateCopies.append(copy) }
     }
 
-    /// Writes zeros behind a small batch in a file that was not prepared, such as a node's first. The next syncs then need
+    /// Writes zeros behind a small batch in a file that was not filled, such as a node's first. The next syncs then need
     /// not update the file's extents: see `LogFilePreparer`.
     private mutating func fillAhead(of batch: borrowing WALBatch, in file: LogFile) {
         let start = batch.position.offset + batch.bytes.count
@@ -238,6 +245,7 @@ struct LogWorker: ~Copyable {
         unfilled = 0..<0
         // Check the capacity, too: a batch may need a larger segment than the prepared one.
         var next = try preparer.take(opening.segment)
+        if !isNextFilled, next?.isNew == true { unfilled = 0..<opening.capacity }
         while next == nil || opening.capacity > options.segmentBytes {
             do throws(FileError) {
                 next = try preparer.make(opening.segment, capacity: opening.capacity)
@@ -255,7 +263,8 @@ struct LogWorker: ~Copyable {
         }
         spaceIsBack()
         file = next
-        preparer.prepare(opening.segment + 1, capacity: options.segmentBytes)
+        isNextFilled = areBatchesSmall
+        preparer.prepare(opening.segment + 1, capacity: options.segmentBytes, fills: isNextFilled)
         monitor.withLock { $0.statistics.segmentsOpened += 1 }
     }
 

@@ -185,13 +185,13 @@ extension Groups {
         events.append(.request(message))
     }
 
-    /// Whether a split would be quick now.
-    func isReadyToSplit(
+    /// Whether a split would be quick now. If only a snapshot is in its way, the next one is put off.
+    mutating func isReadyToSplit(
         _ group: GroupID, _ map: ClusterMap, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
     ) -> Bool {
         guard replicas[group].core.committedInTerm, hasFinalMembers(group, map),
-            snapshots.groups[group].holder == nil, !snapshots.unsaved.needLog(of: group),
+            !snapshots.unsaved.needLog(of: group),
             replicas.leader(of: .system, context) != nil,
             !splits.isBackingOff(group, now: context.now.boot),
             !replicas[group].state.hasLocks(olderThan: drainTimeout(context), context.moment)
@@ -199,11 +199,12 @@ extension Groups {
         let commit = replicas[group].core.commit
         // A link can outlast its node for minutes, and the plan of a merge would time out.
         let isMerging = map.isMerging(group.raw)
-        return replicas[group].core.followers.allSatisfy {
+        let areCurrent = replicas[group].core.followers.allSatisfy {
             $0.isReader || !peers.isLinked($0.id) || isMerging && !context.reaches($0.id)
                 || $0.state == .replicate
                     && replicas.expectedMatch(of: $0, in: group, context) + Self.lagMax >= commit
         }
+        return areCurrent && snapshots.awaitBreak(in: group, now: context.now.boot)
     }
 
     /// Whether the group's members are stable and its voters match the map. They become the new group's initial

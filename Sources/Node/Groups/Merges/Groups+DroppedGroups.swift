@@ -34,7 +34,9 @@ extension Groups {
         guard replicas[.system].isLeader, age >= Self.replyTime(context),
             2 * merge.savedOn.count > voters.count
         else { return }
-        var isUrgent = age >= Self.saveTimeout || wal.heldBytes / 2 > context.walBytesMax
+        var isUrgent =
+            age >= Self.saveTimeout
+            || wal.heldBytes / 2 > context.walBytesMax + snapshots.growthBytes
         for node in voters where space(on: node, peers, context) ?? .ample != .ample {
             isUrgent = true
         }

@@ -223,7 +223,7 @@ enum InfoReport {
             "disk_reserve_bytes:\(host.diskReserveBytes)",
             "wal_live_bytes:\(engine.groups.wal.liveBytes)",
             "wal_held_bytes:\(engine.groups.wal.heldBytes)",
-            "wal_max_size:\(engine.context.walBytesMax)",
+            "wal_max_size:\(engine.groups.snapshots.logBytesMax(engine.context))",
             "wal_held_by_group:\(holder)",
             "wal_slowest_follower:\(lagging)",
             "wal_groups_under_repair:\(engine.groups.groupsUnderRepair.count)",
@@ -231,6 +231,17 @@ enum InfoReport {
             "wal_written_bytes:\(engine.context.diagnostics.counts[.logBytes])",
             "wal_last_batch:\(engine.groups.wal.lastBatch)",
             "wal_durable_batch:\(engine.groups.wal.durableBatch)",
+        ] + (engine.groups.snapshots.replays.progress.map(loading) ?? [])
+    }
+
+    /// As in Redis, the time left is 1 while it is unknown.
+    private static func loading(_ progress: LoadProgress) -> [String] {
+        [
+            "loading_start_time:\(progress.startTime)",
+            "loading_total_bytes:\(progress.totalBytes)",
+            "loading_loaded_bytes:\(progress.loadedBytes)",
+            "loading_loaded_perc:\(IntegerText.fixedPoint(progress.share, places: 2))",
+            "loading_eta_seconds:\(progress.secondsLeft ?? 1)",
         ]
     }
 

@@ -121,6 +121,10 @@ enum StatusReport {
         // Each change of the map increments one of these counters.
         let changes =
             engine.membership.map.map { $0.epoch + $0.revision + UInt64($0.clusterVersion) } ?? 0
+        let progress: [(String, Int)] =
+            engine.groups.snapshots.replays.progress.map {
+                [("loaded-percent", $0.share / 100), ("load-seconds-left", $0.secondsLeft ?? 0)]
+            } ?? []
         let refusals = HealthReport.ownRefusals(engine)
         let hasImporter =
             refusals.contains(.importMode)
@@ -151,7 +155,7 @@ enum StatusReport {
                     engine.membership.map.map { Copysets($0).nodesUntilNext } ?? 0
                 ),
                 ("scarce-hosts", engine.membership.map?.scarceMachines ?? 0),
-            ])
+            ] + progress)
     }
 
     private static func policyLine(_ map: ClusterMap) -> Line {

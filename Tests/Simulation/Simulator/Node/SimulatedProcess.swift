@@ -541,6 +541,7 @@ extension Configuration {
         configuration.nodeReplaceAfterSeconds = options.replaceAfterSeconds
         configuration.raftLogCache = options.logCacheBytes
         configuration.walMaxSize = options.walMaxSize
+        configuration.walGrowthPercentage = options.walGrowthPercentage
         configuration.queueWaitLimit = options.queueWaitLimit
         configuration.onceMaxSize = options.onceMaxSize
         configuration.onceTimeout = options.onceTimeout

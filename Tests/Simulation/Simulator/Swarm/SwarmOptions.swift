@@ -49,6 +49,7 @@ public struct SwarmOptions: Sendable {
     public var segmentBytes = 1 << 20
     /// `wal-max-size`: in some runs so small that snapshots are written and logs truncated.
     public var walMaxSize = 1 << 30
+    public var walGrowthPercentage = 0
     /// `once-max-size` and `once-timeout`: in some runs so small that client sessions expire.
     public var onceMaxSize = 32 << 20
     public var onceTimeout = Interval.milliseconds(3_600_000)
@@ -182,6 +183,8 @@ public struct SwarmOptions: Sendable {
         spansGroups = disk.mode == .always && later.happens(0.8)
         if spansGroups { workloads.append(.transfers) }
         drawWitnesses(seed: seed)
+        // An empty group takes 270 KB, so most runs would write no snapshot with the default.
+        walGrowthPercentage = [0, 0, 10, 30][Int(seed % 4)]
         if later.happens(0.5) {
             (limits.defragmentBytes, limits.defragmentSteps) = (1, later.pick([10, 1000]))
         }
@@ -434,7 +437,7 @@ public struct SwarmOptions: Sendable {
             + (limits == NodeLimits() ? "" : "limits=\(limits.summary) ")
             + "request=\(requestTimeout.milliseconds)ms election=\(electionTimeout.milliseconds)ms pipeline=\(client.pipelineMax) "
             + "queue=\(queueWaitLimit.milliseconds)ms once=\(onceMaxSize),\(onceTimeout.milliseconds)ms "
-            + "cache=\(logCacheBytes) wal=\(walMaxSize) segment=\(segmentBytes) ppm=\(clockRatePPM) "
+            + "cache=\(logCacheBytes) wal=\(walMaxSize)+\(walGrowthPercentage)% segment=\(segmentBytes) ppm=\(clockRatePPM) "
             + "workloads=\(workloads.map { "\($0)" }.joined(separator: ",")) "
             + "faults=\(faults.summary)"
     }

@@ -1,0 +1,104 @@
+"""Data that is many times `wal-max-size`. `scripts/bench --gigabytes` measures the same at full size."""
+
+import contextlib
+import json
+import pathlib
+import random
+import resource
+
+import pytest
+
+from ..harness import TOOL, repeating, run, wait
+from ..harness.cluster import Cluster
+from ..harness.loading import load, random_values
+from ..harness.marks import alone
+from ..harness.nodes import cpu_seconds, free_port, spawn_node, written_bytes
+from ..harness.resp import call, info, table
+from ..harness.traffic import Traffic
+
+KEYS = 100_000
+pytestmark = alone
+
+
+def write_all(port, keys=KEYS):
+    load(port, random_values(keys, 1000, random.Random()), window=3)
+
+
+def test_write_amplification(site):
+    [node] = site.cluster(1)
+    for passes in 1, 5:
+        before = written_bytes(node.process.pid)
+        for _ in range(passes):
+            write_all(node.port)
+        ratio = (written_bytes(node.process.pid) - before) / (passes * KEYS * 1000)
+        if not ratio:
+            pytest.skip("the temporary directory is not on a disk")
+        print("measured: %.2f bytes written per byte of values, in %d passes" % (ratio, passes))
+        assert 1 < ratio <= 2.5
+    assert int(info(node.port, "persistence")["wal_held_bytes"]) < 3 * KEYS * 1000
+    node.client().ok("CONFIG", "SET", "wal-growth-percentage", 0)
+    wait(lambda: int(info(node.port, "persistence")["wal_held_bytes"]) <= 16 << 20, "the fixed limit applies")
+
+
+def test_split_while_snapshots_never_pause(site):
+    first = site.cluster(3, "wal-growth-percentage 0")[0]
+    write_all(first.port, 60_000)
+    with repeating(lambda: write_all(first.port, 20_000), 0):
+        first.client().ok("CONFIG", "SET", "split-size", "48mb")
+        wait(lambda: len(table(first.port, "SKEIN.GROUPS")) > 1, "the group is split", 20)
+
+
+def test_slow_commands_are_replayed_only_briefly(site):
+    [node] = site.cluster(1, "wal-max-size 1gb")
+    # A turn replays a fixed number of bytes. The long name keeps turns short, so that the node replies meanwhile.
+    client, count, key = node.client(), 0, "d" * 1000
+    client.ok("JSON.SET", key, "$", json.dumps([{"id": number, "n": 0} for number in range(10_000)]))
+
+    def increment_for(seconds):
+        nonlocal count
+        end = cpu_seconds(node.process.pid) + seconds
+        while cpu_seconds(node.process.pid) < end:
+            count += 1
+            assert client("JSON.NUMINCRBY", key, "$[?(@.id==7)].n", 1) == b"$[%d]" % count
+    increment_for(8)
+    node.kill()
+    node.start()
+    fields = wait(lambda: (fields := info(node.port, "persistence"))["loading"] == "1" and fields, "it reports the replay")
+    assert int(fields["loading_loaded_bytes"]) < int(fields["loading_total_bytes"]) and int(fields["loading_eta_seconds"]) > 0
+    assert "% loaded" in run(TOOL, "status", "-p", node.port, code=None)
+    assert call(node.port, "GET", "a").startswith(b"-LOADING")
+    node.logs("load-progress", "seconds_left=")
+    client = node.ready().client()
+    wait(lambda: increment_for(1) or "snapshot-durable id=g1" in node.log(), "a snapshot is written", 180)
+
+
+def test_snapshots_in_nearly_full_memory(site):
+    port, limit = free_port(), 800 << 20
+    spawn_node(site.cleanup, site.dir, "n1", port, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (limit, limit)))
+    wait(lambda: call(port, "SET", "a", 1) == b"+OK", "it serves")
+    with pytest.raises(SystemExit, match="refused"):
+        write_all(port, 1_000_000)
+    assert "errorstat_OOM" in info(port, "errorstats")
+    keys = int(call(port, "DBSIZE")[1:]) * 85 // 100
+    assert call(port, "FLUSHALL") == b"+OK"
+    write_all(port, keys)
+    log = pathlib.Path(site.path("n1.log"))
+    start = len(log.read_text())
+    with repeating(lambda: write_all(port, keys), 0):
+        wait(lambda: log.read_text()[start:].count("snapshot-durable id=g1") >= 2, "snapshots are written", 120)
+    assert "snapshot-abandoned" not in log.read_text()[start:]
+
+
+def test_maintenance_under_load(site):
+    cluster = Cluster(site, "wal-max-size 16mb")
+    write_all(cluster.port)
+    write_all(cluster.port)
+    count = call(cluster.port, "DBSIZE")
+    with contextlib.closing(Traffic(cluster, KEYS, 2000)) as traffic:
+        for node in cluster.nodes:
+            traffic.restart(node, wipes=node.name == "n2")
+        assert len(cluster.groups()) == 1
+        traffic.grow()
+    _, longest, errors = traffic.take()
+    print("measured: longest pause during maintenance: %.0f ms" % (1000 * longest))
+    assert errors == [] and call(cluster.port, "DBSIZE") == count

@@ -1,0 +1,64 @@
+import Bytes
+import Testing
+
+@testable import Snapshotting
+
+@Suite struct LargeDataTests {
+    private func growth(gigabytes: Int, disk: Int?, percentage: Int = 100) -> Int {
+        let bytes = gigabytes * 1_000_000_000
+        return LogGrowth(
+            percentage: percentage, baseBytes: 1 << 30, keyBytes: bytes, snapshotBytes: bytes,
+            diskBytes: disk.map { $0 * 1_000_000_000 }
+        ).bytes
+    }
+
+    @Test func `the log grows with the data`() {
+        #expect(growth(gigabytes: 10, disk: 100) == 10_000_000_000)
+        #expect(growth(gigabytes: 10, disk: nil, percentage: 50) == 5_000_000_000)
+        #expect(growth(gigabytes: 10, disk: 100, percentage: 0) == 0)
+        #expect(growth(gigabytes: 1, disk: 100, percentage: 30) == 0)
+    }
+
+    @Test func `the log grows only into space that snapshots do not need`() {
+        #expect(growth(gigabytes: 10, disk: 30) == 0)
+        for disk in 36...60 {
+            let bytes = growth(gigabytes: 10, disk: disk)
+            #expect(bytes > 0 && 2 * (bytes + 1 << 30) < (disk - 30) * 1_000_000_000)
+        }
+    }
+
+    /// Each turn writes 512 KB of a snapshot of 1 GB, and offers the group 1 MB of commands.
+    private func admitted(isMemoryShort: Bool, slowMilliseconds: Int64) -> (
+        turns: Int, longestPause: Int
+    ) {
+        var pace = SnapshotPace(dataBytes: 1 << 30)
+        pace.isMemoryShort = isMemoryShort
+        var (turns, pause, longest) = (0, 0, 0)
+        for _ in 0..<2048 {
+            if pace.holdsWrites { pause += 1 } else { (turns, pause) = (turns + 1, 0) }
+            longest = max(longest, pause)
+            _ = pace.charge(
+                loggedBytes: turns << 20, slowTime: .milliseconds(Int64(turns) * slowMilliseconds))
+            pace.pay(512 << 10)
+        }
+        return (turns, longest)
+    }
+
+    @Test func `writes slow down evenly, and only if memory is short or they are slow`() {
+        #expect(admitted(isMemoryShort: false, slowMilliseconds: 1) == (2048, 0))
+        let short = admitted(isMemoryShort: true, slowMilliseconds: 0)
+        #expect(120...130 ~= short.turns && short.longestPause < 20)
+        let slow = admitted(isMemoryShort: false, slowMilliseconds: 100)
+        #expect(200...240 ~= slow.turns && slow.longestPause < 20)
+    }
+
+    @Test func `a load's time left follows its net progress`() {
+        let start = ClockReading(boot: Instant(nanoseconds: 0), wall: 5000)
+        var progress = LoadProgress(remainingBytes: 1000, now: start)
+        #expect(progress.secondsLeft == nil)
+        _ = progress.update(remainingBytes: 900, now: start.boot + .seconds(1))
+        #expect(progress.share == 1000 && progress.secondsLeft == 10)
+        _ = progress.update(remainingBytes: 1900, now: start.boot + .seconds(2))
+        #expect(progress.totalBytes == 2000 && progress.secondsLeft == nil)
+    }
+}
