@@ -60,7 +60,7 @@ final class ArchiveWriter: Sendable {
         let owner = try admit(archive.objects)
         guard systemIndex >= archive.catalog.timelines.last?.newest?.sequence ?? 0 else {
             throw ArchiveError.refused(
-                "the archive is ahead of this cluster. If its directories were set back or copied, set archive-url to an empty place"
+                "the archive is ahead of this cluster. Its directories were set back or copied; to resume archiving at once, set archive-url to an empty place"
             )
         }
         // First, so that a writer that is fenced finds out by whom.

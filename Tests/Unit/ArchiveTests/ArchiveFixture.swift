@@ -27,7 +27,9 @@ final class MemoryStore: ObjectStore, @unchecked Sendable {
     }
 
     func get(_ name: String) throws(ObjectStoreError) -> [UInt8]? {
-        guard !unreadable.contains(name) else { throw ObjectStoreError("bad sector") }
+        guard !unreadable.contains(where: name.hasPrefix) else {
+            throw ObjectStoreError("bad sector")
+        }
         return objects[name]
     }
 

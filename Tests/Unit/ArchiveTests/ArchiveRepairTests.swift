@@ -33,6 +33,20 @@ import Testing
         #expect(try fixture.read().knownDamage().objects == (folder == "manifests/" ? [] : [name]))
     }
 
+    @Test(arguments: ["bases/", "chunks/"])
+    func `damage counts as repaired only if new objects can be read`(folder: String) throws {
+        let fixture = try scrubbed()
+        let before = try fixture.writer.catalog.timelines[0].backups
+        fixture.store.unreadable = [folder]
+        for _ in 0..<200 { try? fixture.step(1) }
+        let state = try fixture.writer.current
+        #expect(state.damage.obstruction(in: state.archive.catalog) != nil)
+        #expect(state.archive.catalog.timelines[0].backups == before)
+        fixture.store.unreadable = []
+        try fixture.step(60)
+        try expectLatestIsExact(fixture)
+    }
+
     @Test func `a requested backup stays independent if another archiver completes it`() throws {
         let first = try scrubbed()
         for _ in 0..<2 {

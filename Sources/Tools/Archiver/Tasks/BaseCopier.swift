@@ -1,6 +1,7 @@
 internal import ArchiveFormat
 internal import Bytes
 internal import Cluster
+internal import ObjectStorage
 internal import Raft
 internal import Snapshot
 
@@ -36,8 +37,12 @@ struct BaseCopier: ArchiverTask {
         }
         let isDamaged =
             !timeline.isBackingUp && state.damage.obstruction(in: state.archive.catalog) != nil
-        let isIndependent =
-            try isDamaged || state.wantsBackup || isRequested(in: timeline, now: now)
+        if try isRequested(in: timeline, now: now) {
+            writer.note { $0.wantsBackup = true }
+            return true
+        }
+        let isIndependent = isDamaged || state.wantsBackup
+        if isIndependent { try probeStorage() }
         if isIndependent || timeline.isBackupDue(everyMilliseconds: intervalMilliseconds) {
             try writer.commit(.beginBackup(timeline: timeline.id))
             if state.wantsBackup { writer.note { $0.wantsBackup = false } }
@@ -65,6 +70,26 @@ struct BaseCopier: ArchiverTask {
             try cluster.requestCut()
         }
         return false
+    }
+
+    /// Throws unless new objects can be read. Otherwise a repair would end the warning without making anything restorable, and
+    /// be repeated for ever.
+    private func probeStorage() throws {
+        for folder in [ArchiveFolder.bases, .chunks] {
+            let name = try writer.upload([0], to: folder)
+            defer { writer.release([name]) }
+            try readBack(name)
+            try? writer.current.archive.objects.store.delete(name)
+        }
+    }
+
+    /// Deletes a new object, and throws, if it is not intact.
+    private func readBack(_ name: String) throws {
+        let objects = try writer.current.archive.objects
+        do { _ = try objects.read(name) } catch {
+            try? objects.store.delete(name)
+            throw ArchiveError.storage("a new object cannot be read back: \(error)")
+        }
     }
 
     /// Whether an operator has asked for a backup since the last one. Asks the node once a second.
@@ -97,7 +122,9 @@ struct BaseCopier: ArchiverTask {
                 continue
             }
             guard try writer.catalog.timelines.last?.id == timeline.id else { return }
-            parts.append(try writer.upload(part, to: .bases))
+            let name = try writer.upload(part, to: .bases)
+            parts.append(name)
+            if try !writer.current.damage.found.isEmpty { try readBack(name) }
             part.removeAll(keepingCapacity: true)
         }
         guard let summary = file.summary, summary.fileBytes == offset,
