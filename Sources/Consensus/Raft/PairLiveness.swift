@@ -154,6 +154,7 @@ public final class PairLiveness: Sendable {
         var promiseMax: Interval
         var syncStarted: Instant?
         var longestSync = Interval.seconds(0)
+        var lastSync = Interval.seconds(0)
         var takesPart = true
         /// Distance from the boot clock to this node's cluster clock, in milliseconds.
         var clusterClock: Int64?
@@ -231,8 +232,14 @@ public final class PairLiveness: Sendable {
     public func syncFinished(now: Instant) {
         state.withLock { state in
             let started = state.syncStarted.take() ?? now
-            state.longestSync = max(state.longestSync, now - started)
+            state.lastSync = now - started
+            state.longestSync = max(state.longestSync, state.lastSync)
         }
+    }
+
+    /// The duration of the last sync, or of the one in progress if that is longer.
+    func recentSync(now: Instant) -> Interval {
+        state.withLock { max($0.lastSync, now - ($0.syncStarted ?? now)) }
     }
 
     /// The duration of the longest sync since the last call, including one that is in progress.

@@ -14,6 +14,10 @@ extension RaftCore {
         _ reason: ElectionReason, now: Instant, liveness: PairLiveness, effects: inout RaftEffects
     ) {
         pendingReason = reason
+        if mayVotesBeSyncing(now: now, liveness: liveness) {
+            electionDeadline = now + quarter + randomUpTo(4)
+            return
+        }
         if isAlone {
             campaign(transfer: false, now: now, liveness: liveness, effects: &effects)
             return
@@ -61,6 +65,7 @@ extension RaftCore {
         if transfer, let leader = followed?.leader, !asked.contains(leader) { asked.append(leader) }
         setTerm(term + 1, effects: &effects)
         vote = configuration.id
+        electionStep = now
         setRole(.candidate, effects: &effects)
         granted.removeAll(keepingCapacity: true)
         electionDeadline = now + electionDuration(lastTerm: log.lastTerm) + randomUpTo(2)
@@ -178,6 +183,7 @@ extension RaftCore {
             stepDown(now: now, effects: &effects)
         }
         setTerm(newTerm, effects: &effects)
+        electionStep = now
         setRole(.follower, effects: &effects)
         electionDeadline = now + quarter + randomUpTo(4)
         return true
@@ -283,6 +289,7 @@ extension RaftCore {
             return
         }
         vote = sender
+        electionStep = now
         setRole(.follower, effects: &effects)
         electionDeadline = now + electionDuration(lastTerm: lastTerm) + randomUpTo(2)
         electionEnd = electionDeadline

@@ -121,6 +121,7 @@ extension RaftCore {
         }
         setRole(.follower, effects: &effects)
         electionEnd = nil
+        electionStep = nil
         if followed == nil {
             followed = Followed(
                 leader: sender, boot: liveness.boot(of: sender), quoted: nil, since: now)

@@ -39,6 +39,7 @@ extension RaftCore {
         confirmedReadRound = 0
         electionDeadline = .distantFuture
         electionEnd = nil
+        electionStep = nil
         quorumCheckAt = isAlone ? .distantFuture : now + configuration.electionTimeout
         progress.removeAll(keepingCapacity: true)
         for peer in peers { progress.append(newProgress(of: peer)) }

@@ -27,6 +27,15 @@ extension RaftCore {
             + slack.election
     }
 
+    /// Whether the current election may merely be waiting for disks, if the others' are as slow as this node's.
+    ///
+    /// A candidate's term becomes known through its refusals long before its request for votes is durable. Whoever campaigned
+    /// then would outbid it, and be outbid in turn. The candidate and a voter each need up to four syncs.
+    func mayVotesBeSyncing(now: Instant, liveness: PairLiveness) -> Bool {
+        guard let electionStep else { return false }
+        return (now - electionStep).nanoseconds / 8 < liveness.recentSync(now: now).nanoseconds
+    }
+
     var retransmitTimeout: Interval { configuration.retransmitTimeout + slack.replication }
 
     /// How long the leader that this replica follows may be silent.
