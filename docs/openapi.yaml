@@ -1320,7 +1320,7 @@ components:
         name: { type: string }
         number: { type: integer }
         address: { type: string }
-        state: { type: string, description: 'up, loading, stopping, disk-low, disk-full, disk-slow, disk-stalled, snapshot-overdue, outside, unreachable or down' }
+        state: { type: string, description: 'up, loading, stopping, disk-low, disk-full, disk-slow, disk-stalled, files-deleted, snapshot-overdue, outside, unreachable or down' }
         host_label: { type: string }
         zone: { type: string }
         region: { type: string, description: Empty if it has none }

@@ -86,6 +86,9 @@ final class LogLink {
     /// How long the syncs of the log took.
     var syncTimes: LatencyHistogram { writer.statistics().syncTimes }
 
+    /// See `HostFacts.isLogDeleted`.
+    var isFileDeleted: Bool { writer.statistics().isFileDeleted }
+
     /// Ends a wait for disk space. No batch may follow.
     func beginStop() { writer.beginStop() }
 

@@ -355,6 +355,7 @@ public final class NodeHost {
             facts.storeStallMicroseconds = counts.stallMicroseconds
         }
         facts.syncTimes = logLink.syncTimes
+        facts.isLogDeleted = logLink.isFileDeleted
         facts.auditLinesLost = auditLog?.lostLines ?? 0
         facts.relayedPeers = engine.peerAddresses.filter { links.relayedPeers.contains($0.node) }
             .map(\.name)

@@ -21,7 +21,9 @@ extension ClusterStatus {
         if !refusals.isEmpty {
             parts.insert("writes refused (\(refusals.joined(separator: ", ")))", at: 0)
         }
-        parts.append("\(nodes.count { $0.state == "up" }) of \(nodes.count) nodes up")
+        let impaired = nodes.count { $0.state.hasPrefix("disk-") }
+        parts.append("\(nodes.count { $0.state == "up" } + impaired) of \(nodes.count) nodes up")
+        if impaired > 0 { parts.append("\(impaired) with disk problems") }
         if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
         if nodes.contains(where: { $0.state == "up" && !$0.unheard.isEmpty }) {
             parts.append("some links are down")
@@ -170,6 +172,8 @@ extension ClusterStatus.Node {
             "the disk of \(name) is too slow for a quorum to rely on. Check the device, or move its replicas with skein node drain"
         case "disk-stalled":
             "the disk of \(name) does not respond. Repair it, or its replicas move to other nodes after node-replace-after"
+        case "files-deleted":
+            "the WAL of \(name) was deleted while it ran, so a restart would lose its data. Run skein backup now, and then replace the node"
         case "snapshot-overdue":
             "\(name) cannot write snapshots, so its log grows. Look for snapshot-failed in its log"
         case "up" where !peers.isEmpty:

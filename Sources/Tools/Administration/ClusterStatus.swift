@@ -21,7 +21,8 @@ public enum Verdict: String, Comparable, CaseIterable, Sendable {
 public struct ClusterStatus: Sendable {
     public struct Node: Sendable {
         public let member: NodeStatus.Member
-        /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`, `disk-slow`, `disk-stalled`, `snapshot-overdue`; `outside` if it
+        /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`, `disk-slow`, `disk-stalled`, `files-deleted`,
+        /// `snapshot-overdue`; `outside` if it
         /// takes no part in the cluster; without a reply `down`, or `unreachable` if other nodes hear it.
         public let state: String
         /// Such as `40% loaded, 25 s left`; nil unless it is loading a snapshot or replaying a long log.

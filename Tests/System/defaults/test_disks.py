@@ -2,16 +2,18 @@
 
 import json
 import os
+import pathlib
 import subprocess
 import time
 
 from ..harness import TOOL, run, wait
 from ..harness.cluster import Cluster
 from ..harness.marks import slow
-from ..harness.resp import info
+from ..harness.resp import call, info
 from ..harness.site import PRIVATE_MOUNTS
 
-# Syncs take 2.5 s while the file's directory has a sibling DIRECTORY.slow, and those of snapshots hang while it has DIRECTORY.hung.
+# Syncs take 2.5 s while the file's directory has a sibling DIRECTORY.slow, and 0.7 s with DIRECTORY.busy.
+# Those of snapshots hang while it has DIRECTORY.hung.
 FAULTY_SYNC = r"""
 #include <stdio.h>
 #include <string.h>
@@ -25,6 +27,8 @@ static int faulty(long call, int descriptor) {
         int is_snapshot = strstr(name, ".part") != 0;
         strcpy(name, ".slow");
         if (!access(path, F_OK)) usleep(2500000);
+        strcpy(name, ".busy");
+        if (!access(path, F_OK)) usleep(700000);
         strcpy(name, ".hung");
         while (is_snapshot && !access(path, F_OK)) usleep(10000);
     }
@@ -51,6 +55,40 @@ def impair_leader(site, fault, *directives, count):
     open("%s.%s" % (leader.dir, fault), "w").close()
     del cluster.serving[leader]
     return cluster, leader
+
+
+def test_elections_while_all_disks_are_slow(site):
+    cluster, leader = impair_leader(site, "busy", "initial-groups 4", count=3)
+    for node in cluster.serving:
+        open(node.dir + ".busy", "w").close()
+    wait(lambda: all(node["state"] == "disk-slow" for node in status(cluster)["nodes"]), "all disks count as slow", 20)
+    leader.kill()
+    wait(lambda: all(call(cluster.port, "SET", key, 1) == b"+OK" for key in "abcd"), "every group serves", 45)
+
+
+def test_deleted_log(site):
+    cluster = Cluster(site)
+    node = cluster.nodes[1]
+    for file in pathlib.Path(node.dir).glob("wal-*"):
+        file.unlink()
+    wait(lambda: row(cluster, node)["state"] == "files-deleted", "the status warns", 15)
+    assert not status(cluster)["safe_to_stop_a_node"] and call(node.port, "SKEIN.HEALTH") == b"$degraded"
+
+
+def fill_disk_beside_idle_node(site):
+    node = site.node("n1")
+    os.mkdir(node.dir)
+    run("mount", "-t", "tmpfs", "-o", "size=64m", "none", node.dir)
+    client = node.start().ready().client()
+    wait(lambda: int(info(node.port, "persistence")["disk_reserve_bytes"]) > 0, "its files are allocated")
+    run("dd", "if=/dev/zero", "bs=1M", "of=%s/other" % node.dir, code=1)
+    wait(lambda: "disk-low" in run(TOOL, "status", "-p", node.port, code=None), "the status warns", 15)
+    os.remove(node.dir + "/other")
+    wait(lambda: client("SKEIN.HEALTH") == b"$healthy", "the warning ends", 15)
+
+
+def test_full_disk_shows_before_a_write_fails(site):
+    site.in_child(PRIVATE_MOUNTS, fill_disk_beside_idle_node)
 
 
 def test_leader_with_slow_syncs(site):

@@ -119,6 +119,12 @@ final class LogFile: Sendable {
         }
     }
 
+    /// Whether the file has lost its name. Writes and syncs still succeed then, but no start will find them.
+    var isDeleted: Bool {
+        var status = stat()
+        return fstat(descriptor, &status) == 0 && status.st_nlink == 0
+    }
+
     /// Makes all earlier writes durable. Do not retry after an error: the kernel may have dropped
     /// the pages, and a second sync would succeed without writing them (Rebello et al., ATC 2020).
     func sync() throws(FileError) {

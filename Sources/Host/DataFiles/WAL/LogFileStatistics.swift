@@ -7,6 +7,8 @@ public struct LogStatistics: Sendable {
     public internal(set) var syncs: UInt64 = 0
     /// How long the syncs of the log's files took, by whichever thread.
     public internal(set) var syncTimes = LatencyHistogram()
+    /// Whether a segment was deleted while it was being written.
+    public internal(set) var isFileDeleted = false
     public internal(set) var segmentsOpened: UInt64 = 0
     /// Files of released segments: reused, and removed.
     public internal(set) var segmentsRecycled: UInt64 = 0

@@ -37,6 +37,7 @@ struct LogWorker: ~Copyable {
     private var written: UInt64 = 0
     private var synced: UInt64 = 0
     private var isFull = false
+    private var deletionCheckAt = Instant(nanoseconds: .min)
     /// After a failure no thread may write or report anything.
     private var hasEnded = false
     /// CLOCK_MONOTONIC; when the next sync of the mode `everysec` is due.
@@ -150,6 +151,7 @@ struct LogWorker: ~Copyable {
         if isWrittenFileOurs, let writtenMark { writtenFile?.store(writtenMark) }
         let end = bootInstant()
         options.syncFinished(end)
+        if end >= deletionCheckAt { checkDeletion(now: end) }
         monitor.withLock {
             $0.statistics.batches += UInt64(group.count)
             guard mustSync else { return }
@@ -185,6 +187,12 @@ struct LogWorker: ~Copyable {
         written = batch.number
         writtenMark = batch.mark
         if let copy = batch.stateCopy { stateCopies.append(copy) }
+    }
+
+    /// The node keeps running, because its memory may have the last copy of the data.
+    private mutating func checkDeletion(now: Instant) {
+        deletionCheckAt = now + .seconds(1)
+        if file?.isDeleted == true { monitor.withLock { $0.statistics.isFileDeleted = true } }
     }
 
     /// Writes zeros behind a small batch in a file that was not filled, such as a node's first. The next syncs then need
@@ -242,6 +250,7 @@ struct LogWorker: ~Copyable {
     /// Opens the next segment, after syncing the previous one.
     private mutating func open(_ opening: WALBatch.Opening, for batch: borrowing WALBatch) throws {
         if file != nil { try sync() }
+        checkDeletion(now: bootInstant())
         unfilled = 0..<0
         // Check the capacity, too: a batch may need a larger segment than the prepared one.
         var next = try preparer.take(opening.segment)

@@ -35,6 +35,7 @@ struct HealthReport {
         case diskLow = "disk-low"
         case diskSlow = "disk-slow"
         case diskStalled = "disk-stalled"
+        case filesDeleted = "files-deleted"
         case snapshotOverdue = "snapshot-overdue"
         case linksRelayed = "links-relayed"
         case replicasLagging = "replicas-lagging"
@@ -87,7 +88,12 @@ struct HealthReport {
     static func ownWarnings(_ engine: borrowing Engine) -> [Warning] {
         var found: [Warning] = []
         if engine.context.map?.member(engine.context.id.raw)?.isDrained != true {
-            if engine.context.capacity.onDisk != .ample { found.append(.diskLow) }
+            if engine.context.capacity.onDisk != .ample
+                || engine.context.diagnostics.host.isDiskNearlyFull
+            {
+                found.append(.diskLow)
+            }
+            if engine.context.diagnostics.host.isLogDeleted { found.append(.filesDeleted) }
             if engine.context.capacity.disk.condition == .slow { found.append(.diskSlow) }
             if engine.context.capacity.disk.condition == .stalled { found.append(.diskStalled) }
             if engine.groups.isSnapshotOverdue(engine.context) { found.append(.snapshotOverdue) }

@@ -115,6 +115,10 @@ enum StatusReport {
                 "disk-\(engine.context.capacity.onDisk)"
             } else if engine.context.capacity.disk.condition != .ok {
                 "disk-\(engine.context.capacity.disk.condition)"
+            } else if engine.context.diagnostics.host.isDiskNearlyFull {
+                "disk-low"
+            } else if engine.context.diagnostics.host.isLogDeleted {
+                "files-deleted"
             } else if engine.groups.isSnapshotOverdue(engine.context) {
                 "snapshot-overdue"
             } else { "up" }

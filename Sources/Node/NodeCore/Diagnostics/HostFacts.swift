@@ -30,6 +30,10 @@ public struct HostFacts: Sendable {
     /// Bytes that the files in the data directory take; and the part of it in snapshots and the value store.
     public var diskUsedBytes = 0
     public var diskDataBytes = 0
+    /// Whether somebody has deleted the WAL's open file since the start.
+    public var isLogDeleted = false
+    /// The WAL's files are preallocated, so a disk can be full long before a write fails.
+    public var isDiskNearlyFull: Bool { diskFreeBytes < min(diskTotalBytes / 64, 16 << 20) }
     /// Since the start: how often and how long the storage engine has stalled writes, and its errors.
     public var storeStalls = 0
     public var storeStallMicroseconds = 0
