@@ -1,9 +1,9 @@
-internal import Snapshot
 internal import Bytes
 public import NodeCore
 public import NodeWAL
 public import Raft
 internal import Replication
+internal import Snapshot
 
 /// How far a node is in loading snapshots, and in replaying the log that follows them.
 public struct LoadProgress {

@@ -1,4 +1,3 @@
-internal import Tiering
 public import Bytes
 internal import Cluster
 internal import Commands
@@ -11,6 +10,7 @@ internal import Replication
 internal import Settings
 public import Snapshot
 internal import Store
+internal import Tiering
 internal import WAL
 
 /// Writes snapshots of this node's replicas, and truncates the log that the snapshots replace.
