@@ -42,7 +42,6 @@ extension Snapshotter {
             return false
         }
         if load.mustTell(now: context.now.boot) {
-
             reportLoad(load, isComplete: false, replicas, &peers)
         }
         guard isLast else { return false }
