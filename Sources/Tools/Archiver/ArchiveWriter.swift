@@ -124,6 +124,15 @@ final class ArchiveWriter: Sendable {
         return name
     }
 
+    /// Deletes a new object, and throws, if it is not intact.
+    func readBack(_ name: String) throws {
+        let objects = try current.archive.objects
+        do { _ = try objects.read(name) } catch {
+            try? objects.store.delete(name)
+            throw ArchiveError.storage("a new object cannot be read back: \(error)")
+        }
+    }
+
     /// Ends uploads, whether they were committed or not.
     func release(_ names: [String]) { state.withLock { $0.uploads.subtract(names) } }
 
@@ -165,6 +174,8 @@ final class ArchiveWriter: Sendable {
     func commit(_ chunk: Chunk, level: Int = 0, as change: (ChunkSummary) -> CatalogChange) throws {
         let name = try upload(chunk.encoded, to: .chunks)
         defer { release([name]) }
+        // A compacted chunk replaces intact ones, which are then deleted.
+        if level > 0 { try readBack(name) }
         try commit(change(chunk.summary(name: name, level: level)))
     }
 }

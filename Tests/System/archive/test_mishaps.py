@@ -67,6 +67,22 @@ def test_set_back_is_hidden_by_a_gap(site):
     assert site.client(standby.port)("GET undone") == b"1"
 
 
+def test_restart_after_snapshots_is_no_set_back(site):
+    cluster, node = single(site)
+    for _ in range(3):
+        client = site.client(node.port)
+        client("INCR kept")
+        wait_until_archived(cluster)
+        for _ in range(2):
+            client("BGSAVE")
+            wait(lambda: b"rdb_bgsave_in_progress:0" in client("INFO persistence"), "it has saved")
+            node.kill()
+            client = site.client(node.start().wait_until_serving().port)
+    client("INCR kept")
+    wait_until_archived(cluster)
+    assert len(site.listing()["ranges"]) == 1 and not site.status(cluster)["notice"]
+
+
 def test_archive_inside_the_data_directory(site):
     cluster, node = single(site)
     os.symlink(node.dir, site.path("link"))

@@ -47,6 +47,42 @@ import Testing
         try expectLatestIsExact(fixture)
     }
 
+    @Test(arguments: ["chunks/", "bases/"])
+    func `an intact object is not replaced by one that the storage has dropped`(folder: String)
+        throws
+    {
+        let fixture = try ArchiveFixture(baseSeconds: 1000)
+        let pruner = fixture.tasks.removeLast()
+        try fixture.run(seconds: folder == "chunks/" ? 150 : 0)
+        let (store, cuts) = (fixture.store, try fixture.checkEveryCut())
+        fixture.tasks.append(pruner)
+        if folder == "bases/" { fixture.cluster.backupRequest = fixture.cluster.time + 1 }
+        store.onChange = { name in
+            // The probe before a requested backup is smaller, and passes.
+            if name.hasPrefix(folder), store.objects[name]?.count ?? 0 > 100 {
+                store.objects[name] = nil
+            }
+            return true
+        }
+        #expect(failure { try fixture.step() }.contains("cannot be read back"))
+        #expect(try fixture.checkEveryCut() == cuts)
+    }
+
+    @Test(arguments: [false, true])
+    func `new processes continue a timeline only if they have its last cut`(hasCut: Bool) throws {
+        let old = try scrubbed()
+        let archive = try old.writer.current.archive
+        let cut = try #require(archive.catalog.latest?.cut)
+        for process in ["old", "new"] {
+            try archive.objects.transfer(to: ArchiveOwner(processes: [process]), after: cut)
+        }
+        if !hasCut { old.cluster.groups[0].log[cut.sequence] = nil }
+        try ArchiveFixture(old.cluster, old.store).run(seconds: 2)
+        #expect(
+            try old.read().catalog.timelines.map(\.mayLackWrites)
+                == (hasCut ? [false] : [false, true]))
+    }
+
     @Test func `a requested backup stays independent if another archiver completes it`() throws {
         let first = try scrubbed()
         for _ in 0..<2 {

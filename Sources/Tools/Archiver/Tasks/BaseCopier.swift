@@ -78,17 +78,8 @@ struct BaseCopier: ArchiverTask {
         for folder in [ArchiveFolder.bases, .chunks] {
             let name = try writer.upload([0], to: folder)
             defer { writer.release([name]) }
-            try readBack(name)
+            try writer.readBack(name)
             try? writer.current.archive.objects.store.delete(name)
-        }
-    }
-
-    /// Deletes a new object, and throws, if it is not intact.
-    private func readBack(_ name: String) throws {
-        let objects = try writer.current.archive.objects
-        do { _ = try objects.read(name) } catch {
-            try? objects.store.delete(name)
-            throw ArchiveError.storage("a new object cannot be read back: \(error)")
         }
     }
 
@@ -103,6 +94,7 @@ struct BaseCopier: ArchiverTask {
 
     /// Verifies the file on its way, including its position and its cluster.
     private func copy(_ snapshot: OfferedSnapshot, into timeline: Timeline) throws {
+        let isReplacement = timeline.group(snapshot.id.group)?.bases.last?.id == snapshot.id
         var parts: [String] = []
         defer { writer.release(parts) }
         var file = SnapshotFileReader(of: snapshot.id)
@@ -124,7 +116,9 @@ struct BaseCopier: ArchiverTask {
             guard try writer.catalog.timelines.last?.id == timeline.id else { return }
             let name = try writer.upload(part, to: .bases)
             parts.append(name)
-            if try !writer.current.damage.found.isEmpty { try readBack(name) }
+            if try isReplacement || !writer.current.damage.found.isEmpty {
+                try writer.readBack(name)
+            }
             part.removeAll(keepingCapacity: true)
         }
         guard let summary = file.summary, summary.fileBytes == offset,
@@ -134,7 +128,7 @@ struct BaseCopier: ArchiverTask {
                 "the snapshot \(snapshot.id) is incomplete, or another cluster's")
         }
         let base = ArchivedBase(id: snapshot.id, fileBytes: offset, parts: parts)
-        if timeline.group(base.id.group)?.bases.last?.id == base.id {
+        if isReplacement {
             try writer.commitCheckpoint { (catalog) throws(ArchiveError) in
                 try catalog.replacing(base, in: timeline.id)
             }

@@ -31,11 +31,8 @@ struct LogCopier: ArchiverTask {
         do {
             if builder == nil {
                 let timeline = try checkedTimeline()
-                if let newest = timeline.newest {
-                    if try logContains(newest) == false {
-                        throw TimelineBreak(Timeline.setBackReason)
-                    }
-                } else if !timeline.mayLackWrites, let reason = try divergence() {
+                if timeline.newest != nil || !timeline.mayLackWrites, let reason = try divergence()
+                {
                     throw TimelineBreak(reason)
                 }
                 builder = ChunkBuilder(continuing: timeline)
@@ -78,9 +75,11 @@ struct LogCopier: ArchiverTask {
     private func logContains(_ archived: ArchivedCut) throws -> Bool? {
         let index = archived.sequence
         let request = ChunkBuilder.Request(group: .system, first: index, last: index)
-        let records = try cluster.entries(request)?.records ?? []
+        guard let records = try cluster.entries(request)?.records else { return nil }
         var entries = EntryRecords(records.span)
-        guard let entry = try entries.next() else { return nil }
+        guard let entry = try entries.next() else {
+            throw ArchiveError.refused("the cluster has not committed the archive's newest cut yet")
+        }
         guard entry.kind == .cut else { return false }
         return archived.matches(try Cut(decoding: entry.payload))
     }
