@@ -57,6 +57,15 @@ import Testing
         #expect(CRC32C.checksum(digits.span.extracting(4..<9), continuing: first) == 0xe306_9283)
     }
 
+    @Test func `a checksum is the same at once as byte by byte`() {
+        let bytes = (0..<5000).map { UInt8(truncatingIfNeeded: $0 * $0 / 7) }
+        var running: UInt32 = 1
+        for last in 1..<bytes.count {
+            running = CRC32C.checksum(bytes.span.extracting(last...last), continuing: running)
+            #expect(CRC32C.checksum(bytes.span.extracting(1...last), continuing: 1) == running)
+        }
+    }
+
     @Test func `the hash is the published SipHash-2-4`() {
         let hash = SipHash(key0: 0x0706_0504_0302_0100, key1: 0x0f0e_0d0c_0b0a_0908)
         let message = (0..<15).map { UInt8($0) }
