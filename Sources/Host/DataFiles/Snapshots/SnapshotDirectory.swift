@@ -7,6 +7,8 @@ public struct SnapshotDirectory: SnapshotFiles, ~Copyable {
     private let directory: DataDirectory
     private let reservedBytes: Int
     private let reserve: DiskReserve?
+    /// Without it, files are deleted at once.
+    var removal: GradualRemoval?
     /// The few files being written.
     private var writing: [SnapshotWriteback] = []
     /// By descriptor, all open files if the directory is encrypted.
@@ -106,7 +108,9 @@ public struct SnapshotDirectory: SnapshotFiles, ~Copyable {
     }
 
     public mutating func remove(_ name: String) throws(SnapshotFileError) {
-        do throws(FileError) { try directory.remove(name) } catch { throw .init(error) }
+        do throws(FileError) {
+            if let removal { try removal.remove(name) } else { try directory.remove(name) }
+        } catch { throw .init(error) }
     }
 
     public mutating func syncNames() throws(SnapshotFileError) {

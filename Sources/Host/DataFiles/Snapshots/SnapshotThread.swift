@@ -41,8 +41,9 @@ public final class SnapshotThread: Sendable {
         let monitor = monitor
         thread = try JoinedThread(name: "skein-snapshot") {
             skein_yield_to_others(Self.nice)
-            let files = SnapshotDirectory(
+            var files = SnapshotDirectory(
                 directory, reservedBytes: reservedBytes, reserve: reserve)
+            files.removal = GradualRemoval(directory, kind: "snapshot")
             Self.run(files, monitor, report)
         }
     }
@@ -83,16 +84,18 @@ public final class SnapshotThread: Sendable {
         _ directory: consuming SnapshotDirectory, _ monitor: Monitor<State>,
         _ report: @Sendable (SnapshotEvent) -> Void
     ) {
+        let removal = directory.removal
         var executor = SnapshotExecutor(directory)
         var queued: [Queued] = []
         while true {
-            let goOn: Bool? = monitor.wait { state in
+            removal?.step()
+            let goOn: Bool? = monitor.wait(deadline: removal?.dueAt) { state in
                 if state.isStopping { return false }
                 if state.queue.isEmpty { return nil }
                 swap(&state.queue, &queued)
                 return true
             }
-            guard goOn == true else { break }
+            if goOn == false { break }
             // Pop each command, so that its payload is freed before the next one runs.
             queued.reverse()
             while let each = queued.popLast() {

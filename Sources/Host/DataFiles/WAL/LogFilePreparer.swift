@@ -51,6 +51,7 @@ final class LogFilePreparer: Sendable {
         case restoreReserve
         /// Remove the file of a released segment.
         case remove(UInt64)
+        case continueRemoval
         case stop
     }
 
@@ -188,12 +189,14 @@ final class LogFilePreparer: Sendable {
         _ monitor: Monitor<State>, _ reports: Reports
     ) {
         var shortage = Shortage()
+        let removal = GradualRemoval(directory, kind: "wal")
         while true {
-            switch nextJob(monitor) {
+            switch nextJob(monitor, removalAt: removal.dueAt) {
+            case .continueRemoval: removal.step()
             case .stop: return
             case .remove(let segment):
                 do throws(FileError) {
-                    try directory.remove(segmentFileName(segment))
+                    try removal.remove(segmentFileName(segment))
                     monitor.withLock { $0.counts.removed += 1 }
                 } catch { reports.leftover(error) }
             case .prepare(let segment, let capacity):
@@ -235,11 +238,15 @@ final class LogFilePreparer: Sendable {
 
     /// Waits for the next job. Preparing a needed file comes before removing released ones, because
     /// preparing may reuse them.
-    private static func nextJob(_ monitor: Monitor<State>) -> Job {
+    private static func nextJob(_ monitor: Monitor<State>, removalAt: UInt64?) -> Job {
         while true {
-            let job = monitor.wait(deadline: monitor.withLock { $0.reserveDueAt }) {
+            let deadline = [monitor.withLock { $0.reserveDueAt }, removalAt].compactMap(\.self)
+                .min()
+            let job = monitor.wait(deadline: deadline) {
                 state -> Job? in
                 if state.isStopping { return .stop }
+                // First, because a full disk makes the preparation repeat.
+                if let removalAt, monotonicNanoseconds() >= removalAt { return .continueRemoval }
                 if let wanted = state.wanted {
                     state.isBusy = true
                     state.isHurried = false

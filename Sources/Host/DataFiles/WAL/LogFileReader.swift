@@ -128,6 +128,7 @@ private struct OpenFiles: ~Copyable {
         }
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return nil }
+        posix_fadvise(descriptor, 0, 0, POSIX_FADV_SEQUENTIAL)
         if files.count == Self.openMax { close(files.removeFirst().descriptor) }
         files.append((segment, descriptor))
         return descriptor
