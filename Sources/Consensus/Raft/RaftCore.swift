@@ -333,6 +333,9 @@ public struct RaftCore: ~Copyable {
             && durableIndex >= commit && log.term(at: commit) == term
     }
 
+    /// Whether this follower still has to receive entries that its leader has committed.
+    public var isBehindLeader: Bool { commit < leaderCommit && role != .leader }
+
     /// Stops or resumes taking part; see `isMuted`. A leader that is muted steps down first.
     public mutating func setMuted(_ muted: Bool, now: Instant, effects: inout RaftEffects) {
         guard muted != isMuted else { return }

@@ -30,6 +30,8 @@ public enum WALLimits {
     static let pointsMax = 1 << 20
     /// One read for old entries covers this much of the file.
     public static let fetchPieceBytes = 256 << 10
+    /// A fetch of at least this much begins with a read of about that size.
+    static let longFetchBytes = 1 << 20
     /// One read of recovery; it reads more only for a longer batch.
     public static let recoveryPieceBytes = 1 << 20
     /// The longest node record (identity, boot).

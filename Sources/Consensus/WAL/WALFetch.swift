@@ -34,7 +34,7 @@ public struct WALFetch: Sendable, Equatable {
     public let last: LogIndex
     private let maxBytes: Int
     private var position: WALPosition
-    private var pieceBytes = WALLimits.fetchPieceBytes
+    private var pieceBytes: Int
 
     init(
         group: GroupID, first: LogIndex, last: LogIndex, maxBytes: Int, position: WALPosition
@@ -44,6 +44,11 @@ public struct WALFetch: Sendable, Equatable {
         self.last = last
         self.maxBytes = maxBytes
         self.position = position
+        // A long fetch of adjacent records then takes one read, although it may begin and end in the middle of one.
+        let isLong = maxBytes >= WALLimits.longFetchBytes && last > first
+        pieceBytes =
+            isLong
+            ? WALLimits.longFetchBytes + 3 * WALLimits.runBytesMax : WALLimits.fetchPieceBytes
     }
 
     /// What to read next.
@@ -62,6 +67,9 @@ public struct WALFetch: Sendable, Equatable {
         let pieceStart = position.offset
         var at = 0
         var plaintext = ByteBuffer()
+        if records.isEmpty, wanted > WALLimits.fetchPieceBytes {
+            records.reserve(min(maxBytes, bytes.count))
+        }
         while true {
             let step = try step(bytes.extracting(at...))
             switch step {

@@ -37,14 +37,15 @@ extension Engine {
         membership.sendHelloAgain(&peers, context)
     }
 
-    /// Announces `Hello.diskBytes` when it has changed by a quarter.
+    /// Announces `Hello.diskBytes` when it has grown by a quarter, or shrunk by an eighth.
     mutating func noteDiskSize(_ facts: HostFacts) {
         let (bytes, announced) = (
-            facts.diskUsedBytes + facts.diskFreeBytes, context.capacity.announcedDiskBytes
+            facts.diskShare(peerCount: context.cluster.peers.count),
+            context.capacity.announcedDiskBytes
         )
         // The directory's size is 0 until it has been measured.
         guard !context.configuration.witness, facts.diskTotalBytes > 0, facts.diskUsedBytes > 0,
-            abs(bytes - announced) > announced / 4
+            bytes - announced > announced / 4 || announced - bytes > announced / 8
         else { return }
         context.capacity.announcedDiskBytes = bytes
         membership.sendHelloAgain(&peers, context)

@@ -34,7 +34,8 @@ extension Groups {
         let logged = replicas[group].applier.loggedBytes
         let hasApplied = replicas[group].applyCommitted(
             &applyAllowance, as: context.origin, budget: context.replyBudget,
-            readBytesMax: context.limits.applyReadBytes)
+            readBytesMax: context.limits.applyReadBytes,
+            turnsPerRead: max(1, EngineLimits.applyTurnsPerRead / replicas.ids.count))
         if hasApplied { noteApplied(in: group, since: logged, context) }
         if replicas[group].isReader { replicas[group].updateReaderPhase() }
         if let splitChild = replicas[group].takeSplitChild() {

@@ -154,21 +154,16 @@ public struct Groups: ~Copyable {
             return archiveReads.finish(
                 .entries(entry.group, range), succeeded ? SharedBytes(entry.takeRecords()) : nil)
         }
-        let records = entry.takeRecords()
-        let logged = replicas[entry.group].applier.loggedBytes
-        defer {
-            if fetch.purpose == .apply { noteApplied(in: entry.group, since: logged, context) }
-        }
+        let records = SharedBytes(entry.takeRecords())
         let failure =
             switch fetch.purpose {
             case .apply:
-                succeeded
-                    ? replicas[entry.group].applyFetched(records.readable, of: fetch)
-                    : replicas[entry.group].applyFetched(nil, of: fetch)
+                replicas[entry.group].takeFetched(
+                    succeeded ? records : nil, of: fetch, end: entry.end)
             case .follower:
                 succeeded
                     ? replicas[entry.group].fetched(
-                        records.readable, of: fetch, now: context.now.boot)
+                        records.span, of: fetch, now: context.now.boot)
                     : replicas[entry.group].fetched(nil, of: fetch, now: context.now.boot)
             }
         if let failure { context.fail(failure) }

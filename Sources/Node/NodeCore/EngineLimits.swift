@@ -66,9 +66,10 @@ public enum EngineLimits {
     /// members of a large sorted set) then take 1 to 2 ms, plus as long again for the commands that
     /// arrive in the turn.
     public static let applyBytesPerTurn = 24 << 10
-    /// Bytes of committed entries read back from the WAL at once. They are applied in one turn,
-    /// too.
+    /// Bytes of committed entries from the WAL that are applied in one turn.
     static let applyReadBytesMax = 128 << 10
+    /// So many times that is read at once, by all groups together.
+    public static let applyTurnsPerRead = 16
     /// Bytes of buffered input of a session that cannot continue; beyond it, its socket is not
     /// read.
     public static let heldInputBytesMax = 1 << 20

@@ -28,7 +28,7 @@ public struct NodeLimits: Equatable, Sendable {
     public var sessionBytesPerTurn = EngineLimits.sessionBytesPerTurn
     /// Bytes of entries applied in one turn; at least one entry.
     public var applyBytesPerTurn = EngineLimits.applyBytesPerTurn
-    /// Bytes of committed entries read back from the WAL at once; at least one entry.
+    /// Bytes of committed entries from the WAL that are applied in one turn; at least one entry.
     public var applyReadBytes = EngineLimits.applyReadBytesMax
     /// Bytes of a snapshot that is being sent: of one piece, and of all pieces in flight.
     public var snapshotPieceBytes = SnapshotPieceFrame.bytesMax
@@ -55,6 +55,8 @@ public struct NodeLimits: Equatable, Sendable {
     public var busyReads = 64
     /// The longest wait for a follower's reply before its reads go to the leader, and for how long all reads then do.
     public var recallMilliseconds = 3000
+    /// More bytes of snapshots or log take a noticeable time to write, load or replay.
+    public var longLoadBytes = 32 << 20
 
     public init() {}
 
@@ -91,7 +93,7 @@ public struct NodeLimits: Equatable, Sendable {
             ("chunk", logChunkBytes), ("names", namesAtOnce),
             ("size", slightBytes), ("rate", slightRate),
             ("holes", defragmentBytes), ("steps", defragmentSteps), ("busy", busyReads),
-            ("recall", recallMilliseconds),
+            ("recall", recallMilliseconds), ("load", longLoadBytes),
         ]
     }
 

@@ -19,6 +19,9 @@ public struct LogFetches {
         fileprivate(set) var disk: WALFetch
         fileprivate var records: RecordBox
 
+        /// The index after the last entry that was read.
+        public var end: LogIndex { disk.first }
+
         /// The entries that were read.
         public func takeRecords() -> ByteBuffer { records.bytes.take() }
     }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import NodeCore
 public import Raft
 internal import Replication
 public import Snapshot
@@ -50,6 +51,8 @@ public struct GroupSnapshots {
     public var holder: (node: NodeID, since: Instant)?
     /// On the leader: no new permit is granted before this time, because a split or merge is waiting.
     var withheldUntil = Instant(nanoseconds: .min)
+    /// `Applier.slowTime` of the entries that snapshots have covered since the log was last truncated.
+    var slowTimeInLog = Interval(nanoseconds: 0)
     /// On a follower: the snapshot being received.
     var receiving: Receiving?
     /// On the leader and its delegates: the transfers to followers.
@@ -103,6 +106,9 @@ public struct GroupSnapshots {
         var delegation: Delegation?
         /// On a delegate: for whom it sends, and until when unless the request is renewed.
         var lease: (leader: NodeID, until: Instant)?
+
+        /// Whether the file takes more disk space than the WAL's fixed limit.
+        func isLarge(_ context: borrowing NodeContext) -> Bool { fileBytes > context.walBytesMax }
     }
 
     public func holds(_ id: SnapshotID) -> Bool { durable.contains { $0.id == id } }

@@ -29,7 +29,8 @@ public struct LoadProgress {
         let elapsed = Int((now - sample.at).milliseconds)
         guard elapsed >= 1000 else { return false }
         let recent = (sample.remainingBytes - remainingBytes) * 1000 / elapsed
-        rate = rate > 0 ? (3 * rate + recent) / 4 : recent
+        // Slow commands can be a thousand times slower than the snapshot before them.
+        rate = rate > 0 && recent > rate / 8 ? (3 * rate + recent) / 4 : recent
         sample = (now, remainingBytes)
         return true
     }

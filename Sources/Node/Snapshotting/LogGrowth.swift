@@ -10,7 +10,7 @@ struct LogGrowth {
     var keyBytes: Int
     /// The disk space that one snapshot of each group takes, at most.
     var snapshotBytes: Int
-    /// What the data directory takes, plus the free space, without the value store. Nil if it is unknown.
+    /// `HostFacts.diskShare`, without the value store. Nil if it is unknown.
     var diskBytes: Int?
 
     /// 0 if `wal-max-size` alone decides.

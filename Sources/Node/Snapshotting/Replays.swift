@@ -16,8 +16,6 @@ public struct Replays {
         var isLong = false
     }
 
-    /// More takes a noticeable time to load or to replay.
-    static let longBytes = 32 << 20
     private static let longTime = Interval.milliseconds(500)
     /// After a start, only a leader can tell which entries are committed. A group that has none for longer is unavailable, and
     /// must not keep the node from serving its other groups.
@@ -57,7 +55,7 @@ public struct Replays {
             (snapshotBytes, logBytes) = (snapshotBytes + unloaded, max(logBytes, unapplied))
             if load != nil { isActive = true }
             guard
-                replay.isLong || unloaded + unapplied > Self.longBytes
+                replay.isLong || unloaded + unapplied > context.limits.longLoadBytes
                     || replicas[group].applier.slowTime > Self.longTime
             else { continue }
             (replays[at].isLong, isActive) = (true, true)

@@ -90,6 +90,24 @@ extension Snapshotter {
         throttleTransfers(replicas, peers, context)
     }
 
+    /// Ends transfers of a large snapshot that is no longer the newest, if its space is needed. A leader continues with the newest
+    /// at once, which puts off the next snapshot.
+    mutating func restartOutdatedTransfers(
+        of group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
+        _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        guard let newest = groups[group].durable.first else { return }
+        for sending in groups[group].sending
+        where sending.id < newest.id && sending.delegation == nil && sending.isLarge(context)
+            && !keepsLog(for: sending, wal, context)
+        {
+            stopSending(group, to: sending.peer)
+            if replicas[group].isLeader, sending.leaderTerm == replicas[group].core.term {
+                sendFile(newest, to: sending.peer, replicas, peers, &context)
+            }
+        }
+    }
+
     /// Refills the budget of `replica-move-rate`, decides anew which transfers it limits, and continues those that wait.
     mutating func throttleTransfers(
         _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
@@ -104,9 +122,13 @@ extension Snapshotter {
         for group in senders {
             for (at, sending) in groups[group].sending.enumerated() {
                 // Once there is a newer snapshot, the writes are outrunning the move: its file and its log will soon be
-                // dropped, and it would start over for ever.
+                // dropped, and it would start over for ever. A large file's successor is put off, so then it is enough that one is due.
+                let isOverdue =
+                    sending.isLarge(context)
+                    && replicas[group].applier.loggedBytes
+                        > max(context.walBytesMax / 3, growthBytes)
                 let isThrottled =
-                    sending.id.index >= groups[group].newestIndex
+                    !isOverdue && sending.id.index >= groups[group].newestIndex
                     && down.map { isMereMove(of: group, to: sending.peer, map, down: $0, replicas) }
                         == true
                 resume(group, at, isThrottled: isThrottled, context.limits, now: now)
@@ -350,7 +372,7 @@ extension Snapshotter {
             beginLoading(
                 StoredSnapshot(summary), into: group, isAtStart: false, &replicas, &peers, &context)
             // A learner would be promoted during the load. If all voters are replaced, none could then serve.
-            if summary.rawBytes > Replays.longBytes,
+            if summary.rawBytes > context.limits.longLoadBytes,
                 !replicas[group].core.members.isVoter(context.id),
                 context.map?.placement(of: group.raw)?.voters.contains(context.id.raw) != true
             {

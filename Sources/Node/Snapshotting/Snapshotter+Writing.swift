@@ -51,6 +51,9 @@ extension Snapshotter {
         case .removed(let id, let error):
             if let error {
                 context.log(.warning, "snapshot-not-removed id=\(id) error=\"\(error)\"")
+            } else if hasFailed {
+                // Otherwise the log could take the space before the next attempt.
+                retrySoon()
             }
         }
         return nil
@@ -122,7 +125,7 @@ extension Snapshotter {
             percentage: context.configuration.walGrowthPercentage, baseBytes: context.walBytesMax,
             keyBytes: 0, snapshotBytes: cold,
             diskBytes: host.diskTotalBytes > 0
-                ? host.diskUsedBytes + host.diskFreeBytes - 2 * cold : nil)
+                ? host.diskShare(peerCount: context.cluster.peers.count) - 2 * cold : nil)
         var (slowTime, slowest) = (Interval(nanoseconds: 0), GroupID?.none)
         for group in replicas.ids.data where !replicas[group].state.isRetired {
             guard !replicas[group].isWitness else {
@@ -178,6 +181,12 @@ extension Snapshotter {
         }
         // A snapshot would only delay the end of the replay.
         if replays.delaysStart, context.capacity.onDisk == .ample { return false }
+        // A large snapshot would take much space, and free none.
+        if groups[group].sending.contains(where: {
+            $0.id.index == newest && $0.isLarge(context) && keepsLog(for: $0, wal, context)
+        }) {
+            return false
+        }
         // A witness's snapshots cost nothing.
         let growth = replicas[group].isWitness ? 0 : growthBytes
         if replicas[group].applier.loggedBytes >= max(context.walBytesMax / 3, growth) {
@@ -237,7 +246,8 @@ extension Snapshotter {
             && wal.heldBytes - growthBytes > 2 * (context.walBytesMax + fileBytes)
             || replicas[group].applier.slowTime > Self.slowTimeMax + .seconds(10)
         let pausesLong =
-            replicas[group].applier.pausesForImage && replicas[group].liveBytes > Replays.longBytes
+            replicas[group].applier.pausesForImage
+            && replicas[group].liveBytes > context.limits.longLoadBytes
         if pausesLong, !cannotWait, replicas[group].isLeader {
             replicas[group].transferLeadership(context.moment)
             if replicas[group].core.isTransferring { return }
@@ -319,6 +329,7 @@ extension Snapshotter {
         -> SnapshotTaking?
     {
         guard let header = snapshotHeader(of: group, replicas, context) else { return nil }
+        noteSlowTime(replicas[group].applier.slowTime, of: group)
         return SnapshotTaking(
             header, image: replicas[group].beginImage(), dataBytes: replicas[group].liveBytes,
             now: context.now.boot)
@@ -481,6 +492,7 @@ extension Snapshotter {
         let durable = groups[group].durable
         guard let newest = durable.first?.id, replicas[group].hasState else { return }
         wal.findOldestHolder()
+        restartOutdatedTransfers(of: group, replicas, wal, peers, &context)
         var target = durable.count > 1 ? durable[1].id.index : 0
         // A log beyond its limit is truncated to the newest snapshot. If that is damaged, the peers have the state.
         let isLong = wal.heldBytes > context.walBytesMax
@@ -494,7 +506,18 @@ extension Snapshotter {
         let host = context.diagnostics.host
         let isScarce = host.diskTotalBytes > 0 && host.diskFreeBytes < host.diskDataBytes
         if isLong || isIdle || isTight || isScarce { target = newest.index }
+        // There is no space for an older large snapshot beside a log that is kept for others.
+        if growthBytes > 0 || durable[0].fileBytes > context.walBytesMax {
+            dropOld(of: group, before: target + 1)
+        }
         target = min(target, truncationLimit(of: group, wal, context))
+        // A snapshot is the quicker way past slow commands.
+        let isWorthReplaying = groups[group].slowTimeInLog < Self.slowTimeMax
+        if isWorthReplaying, !isScarce,
+            awaitsVoter(of: group, behind: target, replicas, wal, context)
+        {
+            return
+        }
         if replicas[group].isLeader {
             for follower in replicas[group].core.followers
             where peers.isLinked(follower.id) {
@@ -507,16 +530,11 @@ extension Snapshotter {
                 if let sending = groups[group].sending.first(where: {
                     $0.peer == follower.id
                 }) {
-                    // Keep the log after the snapshot that is being sent. Otherwise the follower
-                    // would need another snapshot after this one, and so on. The larger the file,
-                    // the longer it takes to send, and the longer the log may become meanwhile.
-                    if wal.heldBytes < logBytesMax(context) + context.walBytesMax
-                        + sending.fileBytes
-                    {
+                    if keepsLog(for: sending, wal, context) {
                         target = min(target, sending.delegation?.floor ?? sending.id.index)
                     }
                 } else if wal.heldBytes <= logBytesMax(context), !isTight,
-                    follower.state == .replicate
+                    follower.state == .replicate, isWorthReplaying || context.reaches(follower.id)
                 {
                     target = min(target, follower.match)
                 }
@@ -528,6 +546,43 @@ extension Snapshotter {
             target > 0
         else { return }
         cutLog(of: group, after: target, &replicas, wal, &context)
+    }
+
+    /// Whether to keep the log after a snapshot that is being sent. Otherwise the follower would need another snapshot after this
+    /// one. The larger the file, the longer the log may become, as long as the next snapshot fits, with the log written meanwhile.
+    func keepsLog(
+        for sending: GroupSnapshots.Sending, _ wal: borrowing NodeLog,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        let host = context.diagnostics.host
+        if sending.isLarge(context), host.diskTotalBytes > 0,
+            host.diskFreeBytes < sending.fileBytes / 4 * 7
+        {
+            return false
+        }
+        return wal.heldBytes < logBytesMax(context) + context.walBytesMax + sending.fileBytes
+    }
+
+    /// Whether to keep the log for a voter that is absent or has just returned, because a snapshot would take long to send.
+    /// Followers keep it, too, since they may lead by then.
+    private func awaitsVoter(
+        of group: GroupID, behind index: LogIndex, _ replicas: borrowing LocalReplicas,
+        _ wal: borrowing NodeLog, _ context: borrowing NodeContext
+    ) -> Bool {
+        let first = replicas[group].core.log.firstIndex
+        guard index >= first, growthBytes > 0, wal.heldBytes <= logBytesMax(context),
+            replicas[group].liveBytes > context.limits.longLoadBytes
+        else { return false }
+        guard replicas[group].isLeader else {
+            return replicas[group].core.members.voters.contains {
+                $0 != context.id && !context.reaches($0)
+            }
+        }
+        // A new leader does not know an absent voter's position.
+        return replicas[group].core.followers.contains {
+            $0.isVoter && ($0.state == .probe || !$0.isLinked)
+                && ($0.match == 0 || first - 1..<index ~= $0.match)
+        }
     }
 
     mutating func cutLog(

@@ -146,8 +146,13 @@ public struct Snapshotter: ~Copyable {
 
     /// Requests a snapshot of every group, including groups whose last attempt has just failed.
     public mutating func wantAll() {
-        for group in groups.ids {
-            groups[group].isWanted = true
+        for group in groups.ids { want(group) }
+        retrySoon()
+    }
+
+    /// Ends the pause after a failed snapshot.
+    mutating func retrySoon() {
+        for group in groups.ids where groups[group].isWanted {
             groups[group].retryAt = Instant(nanoseconds: .min)
         }
         checkSoon()
@@ -356,6 +361,11 @@ public struct Snapshotter: ~Copyable {
     mutating func logCut(_ group: GroupID, after index: LogIndex) {
         invariant(index <= groups[group].newestIndex, "the log is cut beyond the newest snapshot")
         groups[group].cutIndex = index
+        groups[group].slowTimeInLog = Interval(nanoseconds: 0)
+    }
+
+    mutating func noteSlowTime(_ time: Interval, of group: GroupID) {
+        groups[group].slowTimeInLog = groups[group].slowTimeInLog + time
     }
 
     /// The log on disk is to begin after an entry. Without a snapshot up to there, the state could

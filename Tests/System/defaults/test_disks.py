@@ -4,9 +4,11 @@ import json
 import os
 import pathlib
 import subprocess
+import shutil
+import signal
 import time
 
-from ..harness import TOOL, run, wait
+from ..harness import TOOL, repeating, run, wait
 from ..harness.cluster import Cluster
 from ..harness.marks import slow
 from ..harness.resp import call, info
@@ -111,15 +113,56 @@ def test_snapshot_that_hangs(site):
     wait(write, "the node is replaced", 60)
 
 
+def overwrite(client, megabytes, pause=0.1):
+    """Cycles through 100 MB of keys."""
+    for first in range(0, megabytes * 100, 100):
+        assert set(client.many([["SET", number % 10_000, os.urandom(10_000)] for number in range(first, first + 100)])) == {"OK"}
+        time.sleep(pause)
+
+
+def share_one_disk(site):
+    run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=600m", "tmpfs", site.path("disk"))
+    overwrite(site.client(Cluster(site, "dir " + site.path("disk/{name}"), "wal-max-size 16mb").port), 250, 0.15)
+
+
+@slow
+def test_three_nodes_on_one_disk(site):
+    site.in_child(PRIVATE_MOUNTS, share_one_disk)
+
+
+def freeze_the_receiver(site):
+    for number in 1, 2, 3:
+        run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=380m", "tmpfs", site.path("n%d" % number))
+    cluster = Cluster(site, "dir " + site.path("{name}"), "wal-max-size 16mb", "auto-split no")
+    client, node = site.client(cluster.port), cluster.nodes[2]
+    node.stop()
+    overwrite(client, 150, 0.02)
+    node.start()
+    end = time.monotonic() + 60
+    while "snapshot-receive id=g1" not in node.log():
+        assert time.monotonic() < end, "no snapshot is sent"
+    node.process.send_signal(signal.SIGSTOP)
+    free = []
+    with repeating(lambda: free.extend(shutil.disk_usage(site.path(name)).free for name in ("n1", "n2")), 0.02):
+        overwrite(client, 400, 0.04)
+    assert min(free) > 30 << 20, "only %d bytes were free" % min(free)
+    node.process.send_signal(signal.SIGCONT)
+    wait(lambda: overwrite(client, 5, 0.04) or cluster.is_settled(), "it catches up under load", 60)
+    assert not any(text in each.log() for each in cluster.nodes for text in ("snapshot-failed", "log-disk-full"))
+
+
+@slow
+def test_frozen_receiver_fills_no_disk(site):
+    site.in_child(PRIVATE_MOUNTS, freeze_the_receiver)
+
+
 def fill_small_disks(site):
     for number in 1, 2, 3:
         run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=150m", "tmpfs", site.path("n%d" % number))
     cluster = Cluster(site, "dir " + site.path("{name}"), "initial-groups 8", "wal-max-size 16mb", "merge-after 1")
     client = site.client(cluster.port)
     for _ in range(3):
-        for first in range(0, 8000, 100):
-            assert set(client.many([["SET", number, os.urandom(10_000)] for number in range(first, first + 100)])) == {"OK"}
-            time.sleep(0.1)
+        overwrite(client, 80)
         time.sleep(3)
     assert max(int(group["bytes"]) for group in cluster.groups()) < 25 << 20
 

@@ -89,6 +89,32 @@ def test_snapshots_in_nearly_full_memory(site):
     assert "snapshot-abandoned" not in log.read_text()[start:]
 
 
+@pytest.mark.parametrize("source", ["leader", "follower", "witness"])
+def test_log_is_kept_for_an_absent_voter(site, source):
+    cluster = Cluster(site, "wal-max-size 16mb", count=2)
+    cluster.start([cluster.new_node()], "join 127.0.0.1:%d" % cluster.port, "witness " + ("yes" if source == "witness" else "no"))
+    wait(lambda: cluster.groups()[0]["nodes"] == "1,2,3" and cluster.is_settled(), "the third node votes")
+    first, absent, third = cluster.nodes
+
+    def save(*nodes):
+        for node in nodes:
+            call(node.port, "BGSAVE")
+            wait(lambda: info(node.port, "persistence")["rdb_bgsave_in_progress"] == "0", "it has saved", 60)
+    write_all(first.port)
+    save(*cluster.nodes)
+    wait(lambda: int(info(third.port, "persistence")["wal_max_size"]) > 2000 * KEYS, "the limit follows the data")
+    absent.stop()
+    write_all(first.port, 60_000)
+    save(first, third)
+    first.client().ok("SET", "last", 1)
+    wait(lambda: len(list(pathlib.Path(first.dir).glob("g1-*.snap"))) == 1, "the older snapshot is deleted")
+    if source != "leader":
+        (third if source == "follower" and cluster.groups()[0]["leader"] == "3" else first).kill()
+    absent.start()
+    wait(lambda: call(absent.port, "GET", "last") == b"$1", "it has caught up", 60)
+    assert "snapshot-receive id=g1" not in absent.ready().log()
+
+
 def test_maintenance_under_load(site):
     cluster = Cluster(site, "wal-max-size 16mb")
     write_all(cluster.port)

@@ -1,5 +1,6 @@
 import Bytes
 import Engine
+import NodeCore
 import PeerProtocol
 import Raft
 import Settings
@@ -22,6 +23,48 @@ extension EngineCluster {
 
 /// A node that loads its snapshots has a complete log and sends heartbeats, but cannot serve.
 @Suite struct LoadingNodeTests {
+    /// A cluster whose only group counts as large, and has three replicas.
+    private func large(nodes: Int) throws -> EngineCluster {
+        var limits = NodeLimits()
+        limits.longLoadBytes = 100_000
+        let cluster = try EngineCluster(nodes: nodes, seed: 1, limits: limits) {
+            ($0.replicationFactor, $0.autoSplit) = (3, false)
+        }
+        cluster.run(milliseconds: 5000)
+        try #require(cluster.ask("SETRANGE a 5000000 x\r\n", try cluster.open(0)) == ":5000001\r\n")
+        return cluster
+    }
+
+    @Test func `a learner is promoted only when it has loaded a large snapshot`() throws {
+        let cluster = try large(nodes: 4)
+        let client = try cluster.open(try #require(cluster.leader()))
+        for _ in 0..<2 { _ = cluster.ask("INCR b\r\nBGSAVE\r\n", client, milliseconds: 2000) }
+        cluster.send("SKEIN.DRAIN \(cluster.follower() + 1)\r\n", client)
+        try #require(cluster.run { cluster.replica(3)?.isLoading == true })
+        cluster.nodes[3].isSnapshotThreadStalled = true
+        let isVoter = { cluster.replica(3)?.voters.contains(NodeID(4)) == true }
+        #expect(!cluster.run(seconds: 10, until: isVoter))
+        cluster.nodes[3].isSnapshotThreadStalled = false
+        #expect(cluster.run(until: isVoter))
+    }
+
+    @Test func `a leader hands over before a snapshot during which it cannot apply`() throws {
+        let cluster = try large(nodes: 3)
+        let leader = try #require(cluster.leader())
+        let (client, other) = (try cluster.open(leader), try cluster.open(cluster.follower()))
+        cluster.nodes[leader].process?.engine.setProcessMemory(40 << 20)
+        for bit in 0..<2 {
+            cluster.send("BGSAVE\r\n", client)
+            try #require(
+                cluster.run { cluster.lines.count { $0.contains("snapshot-begin id=g1") } > bit })
+            cluster.nodes[leader].isSnapshotThreadStalled = true
+            #expect(cluster.ask("SETBIT a \(bit) 1\r\n", other) == ":0\r\n")
+            cluster.nodes[leader].isSnapshotThreadStalled = false
+            cluster.run(milliseconds: 2000)
+        }
+        #expect(cluster.lines.count { $0.contains("snapshot-abandoned id=g1") } == 1)
+    }
+
     @Test func `a node is listed as loading, and gets no leadership until it has loaded`() throws {
         let cluster = try EngineCluster.formed()
         let (leader, node) = (try #require(cluster.leader()), cluster.follower())

@@ -27,6 +27,14 @@ import Testing
         }
     }
 
+    @Test func `free space is divided if other nodes may share the disk`() {
+        var host = HostFacts()
+        (host.diskTotalBytes, host.diskUsedBytes, host.diskFreeBytes) = (600, 100, 480)
+        #expect(host.diskShare(peerCount: 2) == 580)
+        host.diskFreeBytes = 300
+        #expect([0, 2, 60].map(host.diskShare) == [400, 200, 200])
+    }
+
     /// Each turn writes 512 KB of a snapshot of 1 GB, and offers the group 1 MB of commands.
     private func admitted(isMemoryShort: Bool, slowMilliseconds: Int64) -> (
         turns: Int, longestPause: Int
@@ -60,5 +68,8 @@ import Testing
         #expect(progress.share == 1000 && progress.secondsLeft == 10)
         _ = progress.update(remainingBytes: 1900, now: start.boot + .seconds(2))
         #expect(progress.totalBytes == 2000 && progress.secondsLeft == nil)
+        _ = progress.update(remainingBytes: 101, now: start.boot + .seconds(3))
+        _ = progress.update(remainingBytes: 100, now: start.boot + .seconds(4))
+        #expect(progress.secondsLeft == 101)
     }
 }

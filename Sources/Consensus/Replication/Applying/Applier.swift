@@ -23,16 +23,26 @@ public struct Applier: ~Copyable {
     public internal(set) var pausesForImage = false
     var loadAhead = LoadAhead()
     /// Committed entries are being read back from disk.
-    private(set) var isFetching = false
+    private var isReading = false
     /// How often the fetch has failed in a row.
     private var failedFetches = 0
-    /// Entries that were read back from disk, and wait for their values or for spilling.
-    private var fetched: SharedBytes?
+    /// Entries that were read back from disk, and are not applied yet: the results of two fetches at most.
+    private var fetched: [Fetched] = []
     /// The flushes up to this entry were reported, or were in the log at the start.
     private var reportedFlushes: LogIndex
     /// The last entry of the log at the start.
     let replayEnd: LogIndex
     private var scratch = ByteBuffer()
+
+    private struct Fetched {
+        let records: SharedBytes
+        /// The index after their last entry.
+        let end: LogIndex
+        /// The bytes that have been applied.
+        var offset = 0
+    }
+
+    var isFetching: Bool { isReading || !fetched.isEmpty }
 
     init(lastIndex: LogIndex) {
         reportedFlushes = lastIndex
@@ -53,18 +63,28 @@ public struct Applier: ~Copyable {
 
     /// Applies committed entries, as far as `allowance` permits. Returns the first entry that must be fetched from disk,
     /// if one is missing in memory.
+    ///
+    /// - Parameter sliceBytes: how much of the fetched entries to apply at once; at least one entry.
     mutating func apply(
-        _ allowance: inout ApplyAllowance, isLeader: Bool, _ core: borrowing RaftCore,
+        _ allowance: inout ApplyAllowance, sliceBytes: Int, isLeader: Bool,
+        _ core: borrowing RaftCore,
         _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) -> LogIndex? {
         if pausesForImage || awaitsImage, state.context.keyspace.isImaging { return nil }
         let tier = state.tier
-        if let tier, let records = fetched {
-            guard !loadAhead.holds(state.applied + 1, tier, isLeader: isLeader) else { return nil }
-            fetched = nil
-            let failure = apply(
-                records.span, isLeader: isLeader, hasState: true, core, &state, &delivery)
-            if let failure { state.failure = failure }
+        if !fetched.isEmpty {
+            if let tier, loadAhead.holds(state.applied + 1, tier, isLeader: isLeader) { return nil }
+            if allowance.takeFetchedSlice() {
+                applyFetched(bytes: sliceBytes, isLeader: isLeader, core, &state, &delivery)
+            }
+            if let next = fetched.last?.end {
+                hasMoreToApply = true
+                // The next fetch overlaps with applying this one.
+                let readsAhead =
+                    !isReading && fetched.count == 1 && next > state.applied && next <= core.commit
+                    && next >= core.log.firstIndex && next < core.log.firstInMemory
+                return readsAhead ? next : nil
+            }
         }
         while state.failure == nil, !Self.isPaused(state, delivery) {
             if let tier, loadAhead.scanLog(tier, isLeader: isLeader, core, state) { return nil }
@@ -76,7 +96,9 @@ public struct Applier: ~Copyable {
             }
             let next = state.applied + 1
             var work = scratch.take()
-            let found = Self.copyEntry(core.log, at: next, into: &work, allowance: &allowance)
+            let found = Self.copyEntry(
+                core.log, at: next, into: &work, isCatchingUp: core.isBehindLeader,
+                allowance: &allowance)
             guard case .copied(let kind, let version) = found else {
                 scratch = work
                 hasMoreToApply = found == .mustWait
@@ -99,15 +121,16 @@ public struct Applier: ~Copyable {
     /// Copies an entry's payload, so that the log and the state are not borrowed at once.
     private static func copyEntry(
         _ log: borrowing RaftLog, at index: LogIndex, into work: inout ByteBuffer,
+        isCatchingUp: Bool,
         allowance: inout ApplyAllowance
     ) -> Lookup {
         guard let entry = log.entry(at: index) else { return .notInMemory }
         // A fragment is only appended to the others, which takes as long as executing a fraction of its bytes.
         let isFragment = entry.kindRaw == EntryKind.fragment.rawValue
-        let cost =
+        let divisor =
             isFragment
-            ? entry.payload.count / ApplyAllowance.fragmentDivisor : entry.payload.count
-        guard allowance.take(cost) else { return .mustWait }
+            ? ApplyAllowance.fragmentDivisor : isCatchingUp ? ApplyAllowance.catchUpDivisor : 1
+        guard allowance.take(entry.payload.count / divisor) else { return .mustWait }
         work.append(entry.payload)
         return .copied(kind: entry.kindRaw, version: entry.version)
     }
@@ -130,65 +153,70 @@ public struct Applier: ~Copyable {
     mutating func fetch(
         from index: LogIndex, maxBytes: Int, _ core: inout RaftCore, _ effects: inout RaftEffects
     ) {
-        isFetching = true
+        isReading = true
         _ = core.requestEntries(
             from: index, upTo: core.commit, maxBytes: maxBytes, effects: &effects)
     }
 
     /// Stops waiting for the entries that are being read back.
     public mutating func cancelFetch() {
-        isFetching = false
-        fetched = nil
+        isReading = false
+        fetched = []
     }
 
-    /// See `Replica.applyFetched`.
+    /// Takes the result of `fetch`: the entries before `end`, or nil if they could not be read. Returns false if that has
+    /// failed too often.
     mutating func finish(
-        _ fetch: LogFetch, _ records: Span<UInt8>?, isLeader: Bool, hasState: Bool,
-        _ core: borrowing RaftCore, _ state: inout ReplicatedState, _ delivery: inout Delivery
-    ) -> String? {
-        isFetching = false
+        _ fetch: LogFetch, _ records: SharedBytes?, end: LogIndex, _ core: borrowing RaftCore
+    ) -> Bool {
+        isReading = false
         guard let records else {
             // A snapshot was installed in the meantime and covers these entries.
-            if fetch.from < core.log.firstIndex { return nil }
+            if fetch.from < core.log.firstIndex { return true }
             // The next `apply` requests them again.
             failedFetches += 1
-            guard failedFetches >= ReplicationLimits.fetchAttemptsMax else { return nil }
-            return "committed entries of \(state.group) cannot be read back"
+            return failedFetches < ReplicationLimits.fetchAttemptsMax
         }
         failedFetches = 0
-        return apply(records, isLeader: isLeader, hasState: hasState, core, &state, &delivery)
+        fetched.append(Fetched(records: records, end: end))
+        return true
     }
 
-    private mutating func apply(
-        _ records: Span<UInt8>, isLeader: Bool, hasState: Bool, _ core: borrowing RaftCore,
+    private mutating func applyFetched(
+        bytes: Int, isLeader: Bool, _ core: borrowing RaftCore,
         _ state: inout ReplicatedState, _ delivery: inout Delivery
-    ) -> String? {
-        isFetching = false
-        var entries = EntryRecords(records)
+    ) {
+        let (records, start) = (fetched[0].records, fetched[0].offset)
+        let rest = records.span.extracting(start...)
+        var entries = EntryRecords(rest)
         do throws(DecodeError) {
-            while let entry = try entries.next() {
-                if let tier = state.tier, entry.index == state.applied + 1, hasState,
-                    loadAhead.scan(records, tier, isLeader: isLeader, core, state)
-                {
-                    fetched = SharedBytes(ByteBuffer(copying: records))
-                    isFetching = true
-                    break
+            while entries.offset < bytes, state.failure == nil, !Self.isPaused(state, delivery),
+                let entry = try entries.next()
+            {
+                // The state may have been replaced since the fetch began.
+                guard entry.index <= min(state.applied + 1, core.commit) else {
+                    return fetched = []
                 }
-                if hasState { apply(entry, core, &state, &delivery) }
+                if entry.index > state.applied {
+                    if let tier = state.tier,
+                        loadAhead.scan(rest, tier, isLeader: isLeader, core, state)
+                    {
+                        return
+                    }
+                    apply(entry, core, &state, &delivery)
+                }
+                fetched[0].offset = start + entries.offset
             }
         } catch {
-            return "committed entries of \(state.group) are damaged: \(error)"
+            state.failure = "committed entries of \(state.group) are damaged: \(error)"
         }
-        return nil
+        if fetched[0].offset == records.count { fetched.removeFirst() }
     }
 
     private mutating func apply(
         _ entry: borrowing EntryView, _ core: borrowing RaftCore, _ state: inout ReplicatedState,
         _ delivery: inout Delivery
     ) {
-        guard state.failure == nil, !Self.isPaused(state, delivery),
-            entry.index == state.applied + 1, entry.index <= core.commit
-        else { return }
         guard entry.term == core.log.term(at: entry.index) else {
             state.failure =
                 "entry \(entry.index) of \(state.group) in the log on disk is of term \(entry.term), and not the one that is committed"

@@ -6,6 +6,9 @@ public struct ApplyAllowance {
     /// Fragments of large commands are copied, not executed, so this many of their bytes count as
     /// one.
     static let fragmentDivisor = 8
+    /// The same for a follower that is catching up. It must apply faster than it receives: when its log is complete, it may
+    /// become the leader, and clients would then wait for its backlog.
+    static let catchUpDivisor = 3
 
     /// The group that applies first in this turn.
     public private(set) var first = 0
@@ -13,6 +16,7 @@ public struct ApplyAllowance {
     private var left: Int
     private let most: Int
     private var hasApplied = false
+    private var hasAppliedFetched = false
     /// Input bytes that have not increased the allowance yet.
     private var input = 0
 
@@ -39,10 +43,13 @@ public struct ApplyAllowance {
         return true
     }
 
+    /// Whether a slice of the entries that were read back from disk may be applied. A turn has one, besides its bytes.
+    mutating func takeFetchedSlice() -> Bool { !exchange(&hasAppliedFetched, with: true) }
+
     /// Begins a new turn, in a node with `groups` groups.
     public mutating func renew(groups: Int) {
         left = most
-        hasApplied = false
+        (hasApplied, hasAppliedFetched) = (false, false)
         input = 0
         first = first + 1 < groups ? first + 1 : 0
     }

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 public import Commands
 internal import RESP
 public import Raft
@@ -111,18 +111,22 @@ public struct Replica: ~Copyable {
     /// - Parameters:
     ///   - here: this node as an origin of commands.
     ///   - budget: for the replies, until the next call.
-    ///   - readBytesMax: of entries that are read back from disk at once.
+    ///   - readBytesMax: of entries from disk that are applied in one turn.
+    ///   - turnsPerRead: for how many turns to read such entries at once.
     /// - Returns: whether any was applied.
     public mutating func applyCommitted(
-        _ allowance: inout ApplyAllowance, as here: Origin, budget: ReplyBudget, readBytesMax: Int
+        _ allowance: inout ApplyAllowance, as here: Origin, budget: ReplyBudget, readBytesMax: Int,
+        turnsPerRead: Int
     ) -> Bool {
         delivery.here = here
         delivery.budget = budget
         applier.hasMoreToApply = false
         guard hasState, !isRunningScript else { return false }
         let before = state.applied
-        if let missing = applier.apply(&allowance, isLeader: isLeader, core, &state, &delivery) {
-            applier.fetch(from: missing, maxBytes: readBytesMax, &core, &effects)
+        if let missing = applier.apply(
+            &allowance, sliceBytes: readBytesMax, isLeader: isLeader, core, &state, &delivery)
+        {
+            applier.fetch(from: missing, maxBytes: readBytesMax * turnsPerRead, &core, &effects)
         }
         guard state.applied > before else { return false }
         proposer.timeline.applied(upTo: state.applied)
@@ -130,11 +134,13 @@ public struct Replica: ~Copyable {
         return true
     }
 
-    /// Applies committed entries that were read back from disk; nil: they could not be. Returns why the node cannot
-    /// continue, if it cannot.
-    public mutating func applyFetched(_ records: Span<UInt8>?, of fetch: LogFetch) -> String? {
-        applier.finish(
-            fetch, records, isLeader: isLeader, hasState: hasState, core, &state, &delivery)
+    /// Takes the committed entries before `end` that were read back from disk, for `applyCommitted`; nil if they could not be.
+    /// Returns why the node cannot continue, if it cannot.
+    public mutating func takeFetched(_ records: SharedBytes?, of fetch: LogFetch, end: LogIndex)
+        -> String?
+    {
+        applier.finish(fetch, records, end: end, core)
+            ? nil : "committed entries of \(state.group) cannot be read back"
     }
 
     /// The flushes that were applied since the last call, except in a replay of the log.

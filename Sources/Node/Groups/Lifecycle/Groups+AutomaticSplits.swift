@@ -45,7 +45,7 @@ extension Groups {
             }
             guard
                 map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
-                !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context),
+                !replicas[group].isClosedForSplit, prepareToSplit(group, map, peers, context),
                 // A disconnected member would have to catch up with a chain of splits. But the replica of one that has been
                 // declared dead may be too large to be replaced in one piece.
                 replicas[group].core.members.voters.allSatisfy({
@@ -78,7 +78,7 @@ extension Groups {
         for group in meters.keys.sorted() {
             guard let slot = map.policyBoundary(in: group.raw),
                 map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
-                !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context)
+                !replicas[group].isClosedForSplit, prepareToSplit(group, map, peers, context)
             else { continue }
             context.log(.notice, "split-suggested group=\(group) at=\(slot.raw) reason=policy")
             splits.requests[group] = Splits.Request(slot: slot, isAutomatic: true)

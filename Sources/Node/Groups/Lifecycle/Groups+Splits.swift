@@ -134,7 +134,7 @@ extension Groups {
         _ context: borrowing NodeContext
     ) {
         guard let request = splits.requests[group] else { return }
-        guard isReadyToSplit(group, map, peers, context) else {
+        guard prepareToSplit(group, map, peers, context) else {
             if request.isAutomatic { splits.requests[group] = nil }
             return
         }
@@ -185,8 +185,8 @@ extension Groups {
         events.append(.request(message))
     }
 
-    /// Whether a split would be quick now. If only a snapshot is in its way, the next one is put off.
-    mutating func isReadyToSplit(
+    /// Returns whether a split would be quick now. If only a snapshot is in its way, the next one is put off.
+    mutating func prepareToSplit(
         _ group: GroupID, _ map: ClusterMap, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
     ) -> Bool {

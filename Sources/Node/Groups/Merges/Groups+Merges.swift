@@ -61,7 +61,7 @@ extension Groups {
         }
         guard own.sharesNodes(with: partner), replicas.contains(other),
             own.precedes(partner) || replicas[other].isClosedForSplit,
-            isReadyToSplit(group, map, peers, context),
+            prepareToSplit(group, map, peers, context),
             canSave(on: own.placement.voters, map, peers, context),
             isReadyToMerge(group, context), isReadyToMerge(other, context),
             replicas[group].proposeClosing(toMergeWith: other, context.moment)

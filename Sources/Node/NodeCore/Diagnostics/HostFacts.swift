@@ -34,6 +34,15 @@ public struct HostFacts: Sendable {
     public var isLogDeleted = false
     /// The WAL's files are preallocated, so a disk can be full long before a write fails.
     public var isDiskNearlyFull: Bool { diskFreeBytes < min(diskTotalBytes / 64, 16 << 20) }
+
+    /// The size to which the data directory can expect to grow.
+    ///
+    /// Nodes cannot tell whether they share a file system, as containers on one machine do. So if other files take as much space
+    /// as one or two more nodes would, the free space is divided as if they were such nodes.
+    public func diskShare(peerCount: Int) -> Int {
+        let nodes = (diskTotalBytes - diskFreeBytes + diskUsedBytes / 2) / max(1, diskUsedBytes)
+        return diskUsedBytes + diskFreeBytes / max(1, min(nodes, peerCount + 1, 3))
+    }
     /// Since the start: how often and how long the storage engine has stalled writes, and its errors.
     public var storeStalls = 0
     public var storeStallMicroseconds = 0

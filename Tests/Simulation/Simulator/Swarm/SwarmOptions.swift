@@ -214,6 +214,8 @@ public struct SwarmOptions: Sendable {
         if replicationFactor < nodes + spares || !witnesses.isEmpty, reads.happens(0.4) {
             followerReads = true
         }
+        var loads = SeededGenerator(seed: seed ^ 0x6C6F_6164)
+        if loads.happens(0.3) { limits.longLoadBytes = loads.pick([1, 5000]) }
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
         drawMerges(&later)
         if later.happens(0.25) {

@@ -39,6 +39,7 @@ final class ClusterNode {
     var isPaused = false
     /// While this is set, the snapshot thread reports nothing: a node that starts keeps loading.
     var isSnapshotThreadStalled = false
+    var limits = NodeLimits()
 
     init(index: Int, seed: UInt64, configuration: Configuration) {
         self.index = index
@@ -68,7 +69,7 @@ final class ClusterNode {
             configuration: configuration, admin: AdminCommands.self, recovered: recovered,
             snapshots: try executor.list().snapshots,
             seed: seed &+ UInt64(index + 1) &* 1_000_003 &+ starts, machine: machine, now: now,
-            liveness: liveness, versions: versions)
+            liveness: liveness, limits: limits, versions: versions)
         exit = nil
         process = NodeProcess(engine, liveness, executor)
     }

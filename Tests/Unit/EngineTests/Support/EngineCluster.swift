@@ -53,7 +53,8 @@ final class EngineCluster {
     /// Creates a cluster of empty nodes. `form` waits until it can serve.
     init(
         nodes count: Int = 3, groups: Int = 1, seed: UInt64 = 0,
-        versions: [ClosedRange<UInt32>] = [], _ change: (inout Configuration) -> Void = { _ in }
+        versions: [ClosedRange<UInt32>] = [], limits: NodeLimits = NodeLimits(),
+        _ change: (inout Configuration) -> Void = { _ in }
     ) throws {
         nodes = (0..<count).map { index in
             var configuration = Configuration()
@@ -68,7 +69,10 @@ final class EngineCluster {
             return ClusterNode(index: index, seed: seed, configuration: configuration)
         }
         for (node, spoken) in zip(nodes, versions) { node.versions = spoken }
-        for node in nodes { try node.start(now: now) }
+        for node in nodes {
+            node.limits = limits
+            try node.start(now: now)
+        }
     }
 
     /// Adds a node with an empty directory, which waits for SKEIN.MEET.
