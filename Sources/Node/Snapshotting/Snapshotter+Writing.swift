@@ -95,6 +95,7 @@ extension Snapshotter {
             wal.findOldestHolder()
             measureGroups(replicas, context)
             renewPermit(replicas, &peers, context)
+            handOverIfStuck(&replicas, context)
             expirePermits(renewedBefore: context.now.boot - Self.permitLease)
             for group in isLogPressed(wal, context) ? replicas.ids : replicas.active {
                 considerSnapshot(group, &replicas, wal, &peers, &context)
@@ -397,6 +398,17 @@ extension Snapshotter {
         return isPacing(context)
             || replicas[group].applier.loggedBytes > context.walBytesMax
                 + max(written / 2, min(written, growthBytes))
+    }
+
+    /// Gives up the leadership while writes wait for a snapshot that makes no progress. They would time out before the disk counts
+    /// as stalled.
+    private func handOverIfStuck(_ replicas: inout LocalReplicas, _ context: borrowing NodeContext)
+    {
+        guard let taking, let since = taking.waitingSince, context.now.boot - since >= .seconds(1),
+            replicas[taking.group].isLeader, !replicas[taking.group].core.isTransferring,
+            outrunsSnapshot(taking.group, replicas, context)
+        else { return }
+        replicas[taking.group].transferLeadership(context.moment)
     }
 
     // MARK: Ending

@@ -3,9 +3,9 @@
 import json
 import os
 import pathlib
-import subprocess
 import shutil
 import signal
+import subprocess
 import time
 
 from ..harness import TOOL, repeating, run, wait
@@ -108,9 +108,15 @@ def test_snapshot_that_hangs(site):
 
     def write():
         assert set(client.many([["SET", number, os.urandom(50_000)] for number in range(20)])) == {"OK"}
+    # The leader soon holds writes back for its snapshot, long before its disk counts as stalled.
+    for _ in range(28):
+        write()
+
+    def is_replaced():
+        write()
         assert max(int(info(node.port, "persistence")["wal_held_bytes"]) for node in cluster.serving) < 3 * limit
         return (found := row(cluster, hung))["state"] == "disk-stalled" and not found["replicas"]
-    wait(write, "the node is replaced", 60)
+    wait(is_replaced, "the node is replaced", 60)
 
 
 def overwrite(client, megabytes, pause=0.1):

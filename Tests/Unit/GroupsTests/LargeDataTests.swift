@@ -1,4 +1,5 @@
 import Bytes
+import NodeCore
 import Testing
 
 @testable import Snapshotting
