@@ -69,6 +69,10 @@ public struct Route: ~Copyable {
         _ context: borrowing NodeContext
     ) -> Bool {
         let limit = context.limits.queueBytes - placedReadBytes
+        // Completed commands behind a pending one have a limit of their own, and waiting would not free them.
+        let byteCount =
+            byteCount - writes.overtakenBytes - reads.overtakenBytes - followerReads.overtakenBytes
+            - near.queue.overtakenBytes
         guard isPipelined, context.configuration.queueWaitLimit == .seconds(0) else {
             let wasOvertaken = blockedSince.map { $0 <= progressAt } ?? false
             return byteCount < limit + (wasOvertaken ? max(limit / 8, 1 << 10) : 0)

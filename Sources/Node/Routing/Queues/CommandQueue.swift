@@ -36,7 +36,7 @@ public struct CommandQueue: ~Copyable {
     /// The newest command that runs a script.
     private var lastScript: UInt64 = 0
     /// Bytes of completed commands that stay queued behind pending ones.
-    private var overtakenBytes = 0
+    private(set) var overtakenBytes = 0
     /// Sequence number of the oldest command in `items`.
     private(set) var head: UInt64 = 1
     /// Commands sent in the current stream.
