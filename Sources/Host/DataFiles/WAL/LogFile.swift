@@ -84,8 +84,8 @@ final class LogFile: Sendable {
         var status: Int32
         repeat { status = posix_fallocate(descriptor, 0, off_t(capacity)) } while status == EINTR
         guard status == 0 else {
-            // Free the part that may be allocated: this disk is full.
-            if isNew { ftruncate(descriptor, 0) }
+            // Free the part that may be allocated, and the name, so that a released file can take it.
+            if isNew { unlink(path) }
             throw FileError(operation: "allocate space for", path: path, errno: status)
         }
     }
