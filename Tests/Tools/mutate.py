@@ -5,7 +5,7 @@ A mutation is a patch in Tests/Simulation/Mutations. The lines above its first `
     What: one sentence, in words of the rule that it breaks
     Covers: S4c S9 effect:io ...   (optional: scenarios of the list in docs/testing.md, fields of RaftEffects)
     Try: 1 --scenario NAME ...     (optional: arguments of the simulator that are played before all else)
-    Test: PATTERN                  (for the archive, which the simulator does not run: the ArchiveTests that must fail)
+    Test: PATTERN                  (for what the simulator does not run: the ArchiveTests or EngineTests that must fail)
 
 The copy lies in .build/mutations. All mutations that change only function bodies share one build, in which an
 environment variable switches on one of them (`schemata.py`). Each of the others needs a build of its own.
@@ -34,9 +34,9 @@ CONTROL = "none"
 # mutated module need not be built again.
 BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim",
          "-debug-info-format", "none", "-Xswiftc", "-disable-cmo"]
-ARCHIVE_TESTS = os.path.join(COPY, ".build", "debug", "skeinPackageTests.xctest")
-ARCHIVE_BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=ArchiveTests", "SKEIN_DEBUG=1", "swift", "build", "--product", "skeinPackageTests",
-                 "-debug-info-format", "none"]
+UNIT_TESTS = os.path.join(COPY, ".build", "debug", "skeinPackageTests.xctest")
+UNIT_BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=ArchiveTests,EngineTests", "SKEIN_DEBUG=1", "swift", "build", "--product", "skeinPackageTests",
+              "-debug-info-format", "none"]
 
 # What is played, in turn, with the share of the time that it may take at most. Cheap ones first: a short
 # exploration and all scenarios take less than two minutes.
@@ -132,8 +132,8 @@ def synchronise(contents):
 def build(contents, chosen):
     """Builds from these files the programs that judge the chosen mutations, and returns the lines that report errors."""
     synchronise(contents)
-    for is_archive in sorted({bool(each.test) for each in chosen}) or [False]:
-        done = subprocess.run(ARCHIVE_BUILD if is_archive else BUILD, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    for is_unit in sorted({bool(each.test) for each in chosen}) or [False]:
+        done = subprocess.run(UNIT_BUILD if is_unit else BUILD, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         if done.returncode:
             return sorted(set(re.findall(r"^(?:/\S+ )?error: .*", done.stdout, re.M))) or [done.stdout[-2000:]]
     return []
@@ -235,10 +235,10 @@ def play(number, seconds, first=()):
     return None, "", "", seeds, spent
 
 
-def archive_test_failure(number, pattern):
-    """Runs the ArchiveTests that match, and returns their first failure, or None."""
+def unit_test_failure(number, pattern):
+    """Runs the unit tests that match, and returns their first failure, or None."""
     environment = dict(os.environ, SWIFT_BACKTRACE="enable=no", SKEIN_MUTATION=str(number), SKEIN_ARCHIVE_SEEDS="1-10")
-    with subprocess.Popen([ARCHIVE_TESTS, "--testing-library", "swift-testing", "--filter", pattern], stdout=subprocess.PIPE,
+    with subprocess.Popen([UNIT_TESTS, "--testing-library", "swift-testing", "--filter", pattern], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, errors="replace", env=environment, cwd=COPY) as process:
         for line in process.stdout:
             if found := re.search(r"(?:recorded an issue .*?at|invariant broken:|Fatal error:) (.{,90})", line):
@@ -266,8 +266,8 @@ def judged(into):
 def judge(mutation, number, seconds, into):
     """Looks for one bug in the programs as they are built, and returns whether it was caught."""
     if mutation.test:
-        why = archive_test_failure(number, mutation.test)
-        tell("| %s | | %s | | | %s |" % (mutation.name, "ArchiveTests" if why else "NOT CAUGHT", (why or "").replace("|", "/")), into)
+        why = unit_test_failure(number, mutation.test)
+        tell("| %s | | %s | | | %s |" % (mutation.name, "unit tests" if why else "NOT CAUGHT", (why or "").replace("|", "/")), into)
         return why is not None
     step, replay, why, seeds, spent = play(number, seconds, mutation.first)
     if replay and replay not in mutation.first:
@@ -280,8 +280,8 @@ def judge(mutation, number, seconds, into):
 def control(chosen, seconds, into):
     """Returns whether the tree passes, with no mutation switched on, what the mutations must fail."""
     if patterns := [each.test for each in chosen if each.test]:
-        why = archive_test_failure(0, "|".join(patterns))
-        tell("| %s | | %s | | | %s |" % (CONTROL, "ArchiveTests" if why else "nothing, as it should be", why or ""), into)
+        why = unit_test_failure(0, "|".join(patterns))
+        tell("| %s | | %s | | | %s |" % (CONTROL, "unit tests" if why else "nothing, as it should be", why or ""), into)
         if why or len(patterns) == len(chosen):
             return not why
     # A `Try` line that fails by itself, for example with an unknown scenario, would pass for a catch.
