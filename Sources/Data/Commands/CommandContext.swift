@@ -80,6 +80,9 @@ public struct CommandContext: ~Copyable {
     public var entry: UInt64 = 0
     /// Elements that the logged command or its whole transaction has examined; see `mayLookAt`.
     public var lookedAt = 0
+    /// The elements that all writes so far have examined, and at least one for each write that `mayBeSlow`. An element takes about
+    /// as long as a byte of plain commands. The sum differs between replicas, so no command may look at it.
+    public internal(set) var writeWork = 0
     /// Nil while no part needs any. No logged command may look at it.
     public var derivedState: (any DerivedState)?
     /// Buffers that a feature's commands reuse. Another feature may replace them between two transactions.

@@ -149,8 +149,10 @@ public struct CommandSpec: Sendable {
             context.keyspace.limits.expiry == .suspended && flags.contains(.readonly)
             && context.importID == 0
         if hides { (context.keyspace.limits.expiry, context.keepsDeadKeys) = (.lazy, true) }
+        let lookedAt = context.lookedAt
         handler(&context, request)
         if hides { (context.keyspace.limits.expiry, context.keepsDeadKeys) = (.suspended, false) }
+        if isWrite { context.writeWork += max(mayBeSlow ? 1 : 0, context.lookedAt - lookedAt) }
         context.keyspace.endCommand()
         CommandProgress.note()
         guard context.pastDue else { return .done }

@@ -22,9 +22,14 @@ public struct CommandTraits: OptionSet, Sendable {
     /// Its arguments are trusted like a snapshot, so only a standby's follower may send it. Its handler must refuse a client
     /// that is not an importer; nodes check the user only for importers.
     public static var followerOnly: Self { Self(rawValue: 1 << 8) }
+    /// Its time is proportional to its arguments, although Redis does not give it the flag `fast`.
+    public static var cheap: Self { Self(rawValue: 1 << 9) }
 }
 
 extension CommandSpec {
+    /// Whether it can take much longer than the size of its arguments explains.
+    public var mayBeSlow: Bool { !flags.contains(.fast) && !traits.contains(.cheap) }
+
     /// The reply to another client's command with `CommandTraits.followerOnly`.
     public static var followerOnlyError: StaticString {
         "ERR Only the node's own follower may do that"

@@ -97,7 +97,7 @@ extension NodeHost {
             log.warning("history-damaged effect=\"some events and metrics may be lost\"")
         }
         let history = try HistoryThread(
-            historyFile, fileBytes: historyBytes, directory: places.directory.path, store, log)
+            historyFile, fileBytes: historyBytes, directory: places.directory, store, log)
         var hasStarted = false
         defer { if !hasStarted { history.stop() } }
         let now = SystemClock.reading()

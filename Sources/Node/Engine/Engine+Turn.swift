@@ -57,7 +57,7 @@ extension Engine {
     /// - Parameter used: processor time of the loop's thread since the previous call.
     public mutating func turnEnded(at now: Instant, used: Interval) {
         context.diagnostics.turnEnded(at: now, used: used)
-        groups.chargeApplyTime(at: now, used: used)
+        groups.chargeApplyTime(at: now, used: used, context)
         clients.settleCommandLog(at: now, &context)
         for group in groups.replicas.active
         where groups.replicas[group].proposer.timeline.hasReplies {

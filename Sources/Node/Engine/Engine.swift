@@ -129,7 +129,7 @@ public struct Engine: ~Copyable {
     /// Sets the time, and notes whether the process has been suspended.
     mutating func advance(to reading: ClockReading) {
         context.now = reading
-        groups.applyTimer.advance(to: reading.boot)
+        groups.applyTimer.advance(to: reading.boot, commands: context.diagnostics.commands.calls)
         if reading.boot - EngineLimits.standstill > nextDeadline {
             clients.resumedAt = reading.boot
         }

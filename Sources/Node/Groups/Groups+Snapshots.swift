@@ -28,10 +28,11 @@ extension Groups {
         snapshots.watchReplays(replicas, wal, &context)
     }
 
-    /// Whether the WAL is far beyond what snapshots should keep it to, while one is wanted and none is being written.
+    /// Whether a snapshot is wanted, and either the last one has failed, or none is being written although the WAL is far beyond its limit.
     public func isSnapshotOverdue(_ context: borrowing NodeContext) -> Bool {
-        snapshots.taking == nil && snapshots.isBusy
-            && (wal.heldBytes - snapshots.growthBytes) / 4 > context.walBytesMax + keyBytes() / 2
+        guard snapshots.isBusy else { return false }
+        let limit = snapshots.growthBytes + 4 * (context.walBytesMax + keyBytes() / 2)
+        return snapshots.hasFailed || snapshots.taking == nil && wal.heldBytes > limit
     }
 
     /// The slowest follower in the group that holds the log's oldest part. Nil if none lags, or if this node does not

@@ -32,11 +32,17 @@ extension Groups {
     ) -> Bool {
         replicas[group].track(context.usageTracking)
         let logged = replicas[group].applier.loggedBytes
+        let work = replicas[group].state.context.writeWork
         let hasApplied = replicas[group].applyCommitted(
             &applyAllowance, as: context.origin, budget: context.replyBudget,
             readBytesMax: context.limits.applyReadBytes,
             turnsPerRead: max(1, EngineLimits.applyTurnsPerRead / replicas.ids.count))
-        if hasApplied { noteApplied(in: group, since: logged, context) }
+        if hasApplied {
+            applyTimer.noteApplied(
+                bytes: replicas[group].applier.loggedBytes - logged,
+                mayBeSlow: replicas[group].state.context.writeWork != work,
+                in: group, now: context.now.boot)
+        }
         if replicas[group].isReader { replicas[group].updateReaderPhase() }
         if let splitChild = replicas[group].takeSplitChild() {
             settle(splitChild, of: group, &peers, &context)
@@ -125,6 +131,7 @@ extension Groups {
             snapshots.throttleBacklogs(of: group, &replicas, peers, context)
         } else {
             replicas[group].follow()
+            snapshots.watchBacklog(of: group, replicas)
             if replicas[group].isWitness { handOverAsWitness(group, &context) }
         }
         if replicas[group].isRunningScript || !busyNotices.isEmpty {

@@ -30,6 +30,8 @@ public struct NodeContext: ~Copyable {
     public let tier: ColdTier?
     /// Replicas are loading their snapshots after the start. Clients get -LOADING.
     public var isLoading = false
+    /// Replicas are replaying their logs after the start, so `isLoading` may still become true. The node is not ready yet.
+    public var isStarting = false
     public var isShuttingDown = false
     /// The host should start the next turn without waiting for events.
     public var hasMoreWork = false

@@ -173,6 +173,9 @@ public struct RangePlan: Sendable {
         return parts.nonzeroBitCount == 1 ? parts : min(2 * parts, holders.count)
     }
 
+    /// Whether a group of this size must be split before its snapshots stop fitting on a disk.
+    public func outgrowsDisks(bytes: Int) -> Bool { bytes > conditions.groupBytesMax }
+
     /// The split that a group needs; nil if none.
     ///
     /// - Parameters:

@@ -3,13 +3,13 @@
 /// Snapshots are written whole. With a fixed interval, the cost of a write would grow with the size of the data.
 struct LogGrowth {
     /// `wal-growth-percentage`.
-    var percentage: Int
+    var percentage = 0
     /// `NodeContext.walBytesMax`.
-    var baseBytes: Int
+    var baseBytes = 0
     /// The size of the keys in memory. For a witness, that on its leaders.
-    var keyBytes: Int
+    var keyBytes = 0
     /// The disk space that one snapshot of each group takes, at most.
-    var snapshotBytes: Int
+    var snapshotBytes = 0
     /// `HostFacts.diskShare`, without the value store. Nil if it is unknown.
     var diskBytes: Int?
 
@@ -21,5 +21,14 @@ struct LogGrowth {
         let affordable = diskBytes.map { ($0 / 16 * 15 - 3 * snapshotBytes) / 2 - baseBytes }
         let bytes = min(keyBytes / 100 * percentage, affordable ?? .max)
         return bytes > baseBytes / 3 ? bytes : 0
+    }
+
+    /// Whether the disk has space for two snapshots of each group while a third is being written.
+    var fitsOlderSnapshots: Bool { diskBytes.map { $0 / 16 * 15 >= 3 * snapshotBytes } ?? true }
+
+    /// How much log this node can catch up on: that must fit beside its own log, and leave space for its next snapshot.
+    var backlogBytesMax: Int {
+        guard let diskBytes else { return .max }
+        return max(2 * baseBytes, diskBytes / 16 * 15 - 2 * snapshotBytes - baseBytes - bytes)
     }
 }

@@ -6,8 +6,9 @@ internal import Raft
 /// Some writes put the snapshot in debt, which it pays by making progress. While the debt is high, writes wait. So they slow
 /// down evenly, instead of stopping until the snapshot is complete.
 struct SnapshotPace {
-    /// While memory is short, each logged byte owes this many. Old values then grow by about an eighth of the data at most.
-    private static let bytesPerLoggedByte = 8
+    /// While memory is short, each byte that is logged or retained owes this many. Old values then grow by about an eighth of the
+    /// data at most.
+    private static let bytesPerWrittenByte = 8
     /// Slow commands owe nothing for this long, and the whole snapshot over the same time again. That bounds their replay.
     private static let slowTime = Interval.seconds(12)
     private static let debtAllowed = 2 << 20
@@ -18,6 +19,8 @@ struct SnapshotPace {
     let dataBytes: Int
     /// Whether old values take more than half of the memory that they may.
     var isMemoryShort = false
+    /// The size of the old values after the last slice of the image. A small command can retain a large value.
+    var oldValueBytes = 0
     /// Bytes of the image.
     private(set) var debt = 0
     private var loggedBefore = 0
@@ -28,9 +31,10 @@ struct SnapshotPace {
     var holdsWrites: Bool { debt > Self.debtAllowed }
 
     /// Takes the group's totals since the snapshot began, and returns the bytes logged since the last call.
-    mutating func charge(loggedBytes: Int, slowTime: Interval) -> Int {
+    mutating func charge(loggedBytes: Int, oldValueBytes: Int, slowTime: Interval) -> Int {
         let grown = max(0, loggedBytes - exchange(&loggedBefore, with: loggedBytes))
-        if isMemoryShort { debt += grown * Self.bytesPerLoggedByte }
+        let retained = oldValueBytes - exchange(&self.oldValueBytes, with: oldValueBytes)
+        if isMemoryShort { debt += max(grown, retained) * Self.bytesPerWrittenByte }
         if slowTime > slowBefore {
             let share =
                 Double((slowTime - slowBefore).nanoseconds) / Double(Self.slowTime.nanoseconds)

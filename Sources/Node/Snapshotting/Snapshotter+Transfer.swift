@@ -459,7 +459,8 @@ extension Snapshotter {
 ///
 /// All groups share the log, so reading one group's old entries means reading every other group's too. A node that gets
 /// forty groups would have the whole log read forty times. So a leader sends a snapshot if that is much smaller than
-/// the log that it saves, and writes a new one if necessary.
+/// the log that it saves, and writes a new one if necessary. It also does so if the log, which is sized for the leader's disk,
+/// would fill the follower's.
 extension Snapshotter {
     /// Bytes of log that cost about as much to read as a byte of keys costs to write, send and load.
     private static let logBytesPerKeyByte = 8
@@ -505,15 +506,20 @@ extension Snapshotter {
         _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
     ) -> Bool {
-        guard replicas.ids.data.count > 1, !groups[group].isInherited,
+        guard !groups[group].isInherited,
             // What a witness has in its log may be the only other copy.
             !replicas[group].isWitness, !replicas[group].core.witnesses.contains(peer),
             let at = peers.index(of: peer), peers[at].space == .ample,
             peers[at].prefersLogUntil <= context.now.boot
         else { return false }
+        if first <= last, let diskBytes = peers[at].hello?.diskBytes, diskBytes > 0 {
+            var theirs = growth
+            theirs.diskBytes = diskBytes
+            if wal.bytes(from: first, of: group) > theirs.backlogBytesMax { return true }
+        }
         let logBytes = wal.distance(
             from: first, to: min(last, replicas[group].core.log.firstInMemory - 1), of: group)
-        guard logBytes > context.walBytesMax / 64 else { return false }
+        guard replicas.ids.data.count > 1, logBytes > context.walBytesMax / 64 else { return false }
         var keyBytes = 0
         for block in 0..<HashSlot.count / HashSlot.perBlock {
             keyBytes += replicas[group].state.context.keyspace.bytes(inBlock: block)

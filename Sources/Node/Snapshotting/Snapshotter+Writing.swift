@@ -3,7 +3,7 @@ internal import Cluster
 internal import Commands
 public import NodeCore
 public import NodeWAL
-public import PeerProtocol
+internal import PeerProtocol
 public import Peers
 public import Raft
 internal import Replication
@@ -13,7 +13,7 @@ internal import Store
 internal import Tiering
 internal import WAL
 
-/// Writes snapshots of this node's replicas, and truncates the log that the snapshots replace.
+/// Writes snapshots of this node's replicas.
 ///
 /// A group's snapshot is due when its log has grown by a third of `wal-max-size` or by `LogGrowth` since the last one, when its
 /// commands would take long to replay, or when the whole log is near its limit and the group holds its oldest part. A node writes
@@ -21,11 +21,6 @@ internal import WAL
 /// Otherwise two of three replicas might be busy at once, and commands would have to wait for one
 /// of them. The permit is a lease that its holder renews while it writes. So it also ends if the holder
 /// is removed, restarts or cannot begin, and if its message is lost.
-///
-/// The log is truncated to the snapshot *before* the newest. If the newest turns out to be damaged, the older one and
-/// the log still restore the state. If the log has outgrown `wal-max-size`, it is truncated to the newest instead, and older
-/// snapshots that no longer connect to the log are removed. So disk use is bounded by the size of the data and the log
-/// written during two snapshot intervals.
 extension Snapshotter {
     /// Handles the result of one of the outbox's snapshot commands. Returns the group whose load it has completed, if any.
     public mutating func handleEvent(
@@ -79,7 +74,7 @@ extension Snapshotter {
     private static let turnTimeMax = Interval.seconds(600)
 
     /// `Applier.slowTime` of all groups together, from which on a snapshot is due.
-    private static let slowTimeMax = Interval.seconds(20)
+    static let slowTimeMax = Interval.seconds(20)
     private static let retryTime = Interval.seconds(30)
     /// The same for the first snapshot of a group that was split off.
     private static let unsavedRetryTime = Interval.seconds(3)
@@ -97,8 +92,11 @@ extension Snapshotter {
             renewPermit(replicas, &peers, context)
             handOverIfStuck(&replicas, context)
             expirePermits(renewedBefore: context.now.boot - Self.permitLease)
-            for group in isLogPressed(wal, context) ? replicas.ids : replicas.active {
+            let checked = isLogPressed(wal, context) ? replicas.ids : replicas.active
+            for group in wantedByUrgency(among: checked, replicas, wal, &peers, context) {
                 considerSnapshot(group, &replicas, wal, &peers, &context)
+            }
+            for group in checked {
                 considerCompaction(group, &replicas, &wal, peers, &context)
                 if replicas[group].isWitness { askToCut(group, replicas, wal, &peers, context) }
                 checkTransfers(group, &replicas, peers, context)
@@ -121,8 +119,9 @@ extension Snapshotter {
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) {
         let (host, cold) = (context.diagnostics.host, context.tier?.storedBytes ?? 0)
+        let keyBytesBefore = growth.keyBytes
         // The value store takes up to twice the size of its values.
-        var growth = LogGrowth(
+        growth = LogGrowth(
             percentage: context.configuration.walGrowthPercentage, baseBytes: context.walBytesMax,
             keyBytes: 0, snapshotBytes: cold,
             diskBytes: host.diskTotalBytes > 0
@@ -141,6 +140,8 @@ extension Snapshotter {
                 slowest = group
             }
         }
+        // Otherwise a FLUSHALL would truncate the log, and with it the last writes that the archive needs to undo it.
+        if delayedArchive != nil { growth.keyBytes = max(growth.keyBytes, keyBytesBefore) }
         growthBytes = context.capacity.onDisk == .ample ? growth.bytes : 0
         if slowTime >= Self.slowTimeMax, !replays.delaysStart, let slowest { want(slowest) }
     }
@@ -218,17 +219,38 @@ extension Snapshotter {
         return freed > limit + share
     }
 
+    /// Requests the snapshots that are due, and returns the groups that want one. New groups come first, since their parents wait for
+    /// them, and then those that pin the most log. In a fixed order, a few busy groups could keep the writer for ever.
+    private mutating func wantedByUrgency(
+        among checked: GroupIDs, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
+        _ peers: inout Peers, _ context: borrowing NodeContext
+    ) -> [GroupID] {
+        var wanted: [(group: GroupID, bytes: Int)] = []
+        for group in checked {
+            if replicas[group].state.isRetired {
+                // Its keys have left. Only its log and its older snapshots can bring them back.
+                if groups[group].isWanted { releasePermit(of: group, replicas, &peers, context) }
+                continue
+            }
+            if !groups[group].isWanted, isDue(group, replicas, wal, context) { want(group) }
+            guard groups[group].isWanted, taking == nil else { continue }
+            wanted.append(
+                (group, unsaved[group] == nil ? bytesSinceSnapshot(of: group, wal) : .max))
+        }
+        return wanted.sorted { $0.bytes > $1.bytes }.map(\.group)
+    }
+
+    /// The WAL, of all groups, from the first entry that the group's newest snapshot lacks.
+    private func bytesSinceSnapshot(of group: GroupID, _ wal: borrowing NodeLog) -> Int {
+        wal.bytes(from: max(groups[group].newestIndex + 1, wal.firstIndex(of: group)), of: group)
+    }
+
+    /// Begins a wanted snapshot if it may be written now.
     private mutating func considerSnapshot(
         _ group: GroupID, _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        if replicas[group].state.isRetired {
-            // Its keys have left. Only its log and its older snapshots can bring them back.
-            if groups[group].isWanted { releasePermit(of: group, replicas, &peers, context) }
-            return
-        }
-        if !groups[group].isWanted, isDue(group, replicas, wal, context) { want(group) }
-        guard groups[group].isWanted, taking == nil,
+        guard taking == nil,
             context.now.boot >= groups[group].retryAt, context.map != nil,
             context.cluster.muteReason == nil,
             replicas[group].hasState, !context.isShuttingDown, !unsaved.needLog(of: group)
@@ -243,8 +265,7 @@ extension Snapshotter {
         // The permit only protects latency. A slow holder must not fill this node's disk.
         let fileBytes = min(groups[group].durable.first?.fileBytes ?? 0, context.walBytesMax)
         let cannotWait =
-            wal.oldestHolder == group
-            && wal.heldBytes - growthBytes > 2 * (context.walBytesMax + fileBytes)
+            bytesSinceSnapshot(of: group, wal) - growthBytes > 2 * (context.walBytesMax + fileBytes)
             || replicas[group].applier.slowTime > Self.slowTimeMax + .seconds(10)
         let pausesLong =
             replicas[group].applier.pausesForImage
@@ -356,6 +377,7 @@ extension Snapshotter {
         let group = taking.group
         let grown = taking.pace.charge(
             loggedBytes: replicas[group].applier.loggedBytes,
+            oldValueBytes: replicas[group].state.context.keyspace.imageChargedBytes,
             slowTime: replicas[group].applier.slowTime)
         var budget = min(
             max(
@@ -374,6 +396,7 @@ extension Snapshotter {
             taking.awaitsValue = replicas[group].state.context.keyspace.isImageAwaitingValue
             if taking.awaitsValue { break }
         }
+        taking.pace.oldValueBytes = replicas[group].state.context.keyspace.imageChargedBytes
         // A leader holds new writes instead, and so keeps serving reads.
         let awaits = isPacing(context) && !replicas[group].isLeader
         if replicas[group].applier.awaitsImage != awaits {
@@ -400,15 +423,19 @@ extension Snapshotter {
                 + max(written / 2, min(written, growthBytes))
     }
 
-    /// Gives up the leadership while writes wait for a snapshot that makes no progress. They would time out before the disk counts
-    /// as stalled.
+    /// Gives up the leadership of groups whose commands would time out: during a long replay, since an election looks only at the
+    /// logs, and while writes wait for a snapshot that makes no progress, before the disk counts as stalled.
     private func handOverIfStuck(_ replicas: inout LocalReplicas, _ context: borrowing NodeContext)
     {
-        guard let taking, let since = taking.waitingSince, context.now.boot - since >= .seconds(1),
-            replicas[taking.group].isLeader, !replicas[taking.group].core.isTransferring,
+        var stuck = replays.delayedGroups
+        if let taking, let since = taking.waitingSince, context.now.boot - since >= .seconds(1),
             outrunsSnapshot(taking.group, replicas, context)
-        else { return }
-        replicas[taking.group].transferLeadership(context.moment)
+        {
+            stuck.append(taking.group)
+        }
+        for group in stuck where replicas[group].isLeader && !replicas[group].core.isTransferring {
+            replicas[group].transferLeadership(context.moment)
+        }
     }
 
     // MARK: Ending
@@ -492,140 +519,6 @@ extension Snapshotter {
         releasePermit(of: group, replicas, &peers, context)
     }
 
-    // MARK: The log
-
-    /// Truncates the group's log as far as snapshots cover it and no connected follower needs it.
-    mutating func considerCompaction(
-        _ group: GroupID, _ replicas: inout LocalReplicas, _ wal: inout NodeLog,
-        _ peers: borrowing Peers, _ context: inout NodeContext
-    ) {
-        // A witness must ask the leader first: see `askToCut`.
-        if replicas[group].isWitness { return }
-        let durable = groups[group].durable
-        guard let newest = durable.first?.id, replicas[group].hasState else { return }
-        wal.findOldestHolder()
-        restartOutdatedTransfers(of: group, replicas, wal, peers, &context)
-        var target = durable.count > 1 ? durable[1].id.index : 0
-        // A log beyond its limit is truncated to the newest snapshot. If that is damaged, the peers have the state.
-        let isLong = wal.heldBytes > context.walBytesMax
-        let isIdle =
-            wal.heldBytes > context.walBytesMax / 4 * 3
-            && wal.oldestHolder == group
-            && replicas[group].state.applied == newest.index
-        // The same applies when the disk is nearly full.
-        let isTight = context.capacity.onDisk != .ample
-        // The older snapshot must not take the space that the next one needs.
-        let host = context.diagnostics.host
-        let isScarce = host.diskTotalBytes > 0 && host.diskFreeBytes < host.diskDataBytes
-        if isLong || isIdle || isTight || isScarce { target = newest.index }
-        // There is no space for an older large snapshot beside a log that is kept for others.
-        if growthBytes > 0 || durable[0].fileBytes > context.walBytesMax {
-            dropOld(of: group, before: target + 1)
-        }
-        target = min(target, truncationLimit(of: group, wal, context))
-        // A snapshot is the quicker way past slow commands.
-        let isWorthReplaying = groups[group].slowTimeInLog < Self.slowTimeMax
-        if isWorthReplaying, !isScarce,
-            awaitsVoter(of: group, behind: target, replicas, wal, context)
-        {
-            return
-        }
-        if replicas[group].isLeader {
-            for follower in replicas[group].core.followers
-            where peers.isLinked(follower.id) {
-                // A read replica keeps the log only while it takes a snapshot, without which it could never catch up.
-                if follower.isReader,
-                    follower.state != .snapshot || isTight || !context.reaches(follower.id)
-                {
-                    continue
-                }
-                if let sending = groups[group].sending.first(where: {
-                    $0.peer == follower.id
-                }) {
-                    if keepsLog(for: sending, wal, context) {
-                        target = min(target, sending.delegation?.floor ?? sending.id.index)
-                    }
-                } else if wal.heldBytes <= logBytesMax(context), !isTight,
-                    follower.state == .replicate, isWorthReplaying || context.reaches(follower.id)
-                {
-                    target = min(target, follower.match)
-                }
-            }
-        }
-        if isTight { dropUseless(group, wal, &context) }
-        guard target >= replicas[group].core.log.firstIndex,
-            target <= replicas[group].state.applied,
-            target > 0
-        else { return }
-        cutLog(of: group, after: target, &replicas, wal, &context)
-    }
-
-    /// Whether to keep the log after a snapshot that is being sent. Otherwise the follower would need another snapshot after this
-    /// one. The larger the file, the longer the log may become, as long as the next snapshot fits, with the log written meanwhile.
-    func keepsLog(
-        for sending: GroupSnapshots.Sending, _ wal: borrowing NodeLog,
-        _ context: borrowing NodeContext
-    ) -> Bool {
-        let host = context.diagnostics.host
-        if sending.isLarge(context), host.diskTotalBytes > 0,
-            host.diskFreeBytes < sending.fileBytes / 4 * 7
-        {
-            return false
-        }
-        return wal.heldBytes < logBytesMax(context) + context.walBytesMax + sending.fileBytes
-    }
-
-    /// Whether to keep the log for a voter that is absent or has just returned, because a snapshot would take long to send.
-    /// Followers keep it, too, since they may lead by then.
-    private func awaitsVoter(
-        of group: GroupID, behind index: LogIndex, _ replicas: borrowing LocalReplicas,
-        _ wal: borrowing NodeLog, _ context: borrowing NodeContext
-    ) -> Bool {
-        let first = replicas[group].core.log.firstIndex
-        guard index >= first, growthBytes > 0, wal.heldBytes <= logBytesMax(context),
-            replicas[group].liveBytes > context.limits.longLoadBytes
-        else { return false }
-        guard replicas[group].isLeader else {
-            return replicas[group].core.members.voters.contains {
-                $0 != context.id && !context.reaches($0)
-            }
-        }
-        // A new leader does not know an absent voter's position.
-        return replicas[group].core.followers.contains {
-            $0.isVoter && ($0.state == .probe || !$0.isLinked)
-                && ($0.match == 0 || first - 1..<index ~= $0.match)
-        }
-    }
-
-    mutating func cutLog(
-        of group: GroupID, after target: LogIndex, _ replicas: inout LocalReplicas,
-        _ wal: borrowing NodeLog, _ context: inout NodeContext
-    ) {
-        replicas[group].core.compact(upTo: target)
-        logCut(group, after: target)
-        context.log(
-            .notice,
-            "log-cut group=\(group) after=\(target) held=\(wal.heldBytes)")
-        dropOld(of: group, before: replicas[group].core.log.firstIndex)
-    }
-
-    /// Removes older snapshots that no longer connect to the log on disk: no state can be restored
-    /// from them.
-    private mutating func dropUseless(
-        _ group: GroupID, _ wal: borrowing NodeLog, _ context: inout NodeContext
-    ) {
-        let first = wal.firstIndex(of: group)
-        for old in groups[group].durable.dropFirst()
-        where old.id.index + 1 < first
-            && !groups[group].isSending(old.id)
-        {
-            context.log(.notice, "snapshot-dropped id=\(old.id) reason=\"the disk is full\"")
-            discard(old.id)
-        }
-        // Unreadable ones are not needed: this process has read or written the newest.
-        dropUnread(group)
-    }
-
     // MARK: Permits
 
     private func sendSnapshotPermit(
@@ -668,7 +561,7 @@ extension Snapshotter {
             let limit = context.capacity.memory.imageBytes / imaging
             if let taking, taking.group == group {
                 taking.pace.isMemoryShort =
-                    replicas[group].state.context.keyspace.imageHeldBytes > limit / 2
+                    replicas[group].state.context.keyspace.imageChargedBytes > limit / 2
             }
             if replicas[group].limitImage(toBytes: limit) {
                 continue
@@ -679,95 +572,8 @@ extension Snapshotter {
                     "the values that have changed since it began do not fit in memory or in the store",
                 &replicas,
                 &peers, &context)
+            // BGSAVE may have asked for it. Nothing is applied during the next attempt, so that one succeeds.
+            want(group)
         }
-    }
-
-    /// How far the group's log may be truncated. Snapshots can follow each other within moments, so without this limit
-    /// even an archiver that keeps up would miss entries. It never lets the WAL grow beyond its limit by more than half of `wal-max-size`.
-    func truncationLimit(
-        of group: GroupID, _ wal: borrowing NodeLog, _ context: borrowing NodeContext
-    ) -> LogIndex {
-        guard let awaitedArchive, context.capacity.onDisk == .ample,
-            wal.heldBytes < logBytesMax(context) + context.walBytesMax / 2
-        else { return .max }
-        return awaitedArchive.position(of: group.raw)
-    }
-}
-
-/// Log truncation on a witness. Its snapshots have no keys, so they cannot replace truncated entries for another node.
-/// It therefore asks the leader first:
-///
-/// 1. It truncates what every member with keys has on disk.
-/// 2. If one of them takes no entries, and the log has outgrown `wal-max-size` or the disk, it truncates what the
-///    leader has on disk, and warns. That member can then catch up only from another one with keys.
-/// 3. Without a leader that has keys it truncates nothing. Its log may be the last copy then, and does not grow.
-extension Snapshotter {
-    /// Long enough for a member that is only slow to take some entries between two replies.
-    private static let cutRequestInterval = Interval.milliseconds(500)
-
-    /// How far the witness would like to truncate; nil if that frees nothing.
-    private func wantedCut(
-        of group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
-        _ context: borrowing NodeContext
-    ) -> LogIndex? {
-        // As on other nodes, the older snapshot stays usable while there is space.
-        guard
-            let index = groups[group].durable.dropFirst(isLogPressed(wal, context) ? 0 : 1)
-                .first?.id
-                .index,
-            index >= replicas[group].core.log.firstIndex, index <= replicas[group].state.applied
-        else { return nil }
-        return index
-    }
-
-    /// Whether another snapshot would be useless, because this witness still waits to truncate its log to the last one.
-    func waitsToCut(_ group: GroupID, _ replicas: borrowing LocalReplicas) -> Bool {
-        replicas[group].isWitness
-            && groups[group].newestIndex >= replicas[group].core.log.firstIndex
-    }
-
-    mutating func askToCut(
-        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
-        _ peers: inout Peers, _ context: borrowing NodeContext
-    ) {
-        guard wantedCut(of: group, replicas, wal, context) != nil,
-            let leader = replicas.leader(of: group, context),
-            mustAskToCut(group, every: Self.cutRequestInterval, now: context.now.boot)
-        else { return }
-        peers.send(.heldEntriesWanted, of: group, to: leader) { _ in }
-    }
-
-    public func tellHeldEntries(
-        of group: GroupID, to peer: NodeID, _ replicas: borrowing LocalReplicas,
-        _ peers: inout Peers, _ context: borrowing NodeContext
-    ) {
-        // A new leader has not heard yet how far its followers have replicated.
-        guard replicas[group].isLeader, let since = replicas[group].core.leadsSince,
-            context.now.boot - since > context.liveness.longestTimeout
-        else { return }
-        let held = replicas[group].heldEntries
-        peers.send(.heldEntries, of: group, to: peer) { held.encode(into: &$0) }
-    }
-
-    /// On a witness, truncates the log as far as the leader's reply to `askToCut` allows.
-    public mutating func receive(
-        _ held: HeldEntriesFrame, of group: GroupID, from peer: NodeID,
-        _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog, _ context: inout NodeContext
-    ) {
-        guard replicas[group].isWitness, replicas[group].core.leader == peer,
-            let wanted = wantedCut(of: group, replicas, wal, context)
-        else { return }
-        let first = replicas[group].core.log.firstIndex
-        if held.byAll >= first {
-            return cutLog(of: group, after: min(wanted, held.byAll), &replicas, wal, &context)
-        }
-        let isFull =
-            wal.bytesHeld(by: group) > logBytesMax(context) || context.capacity.onDisk != .ample
-        guard isFull, held.byLeader >= first else { return }
-        context.log(
-            .warning,
-            "witness-log-full group=\(group) effect=\"a node that is behind can catch up only from a node with keys\""
-        )
-        cutLog(of: group, after: min(wanted, held.byLeader), &replicas, wal, &context)
     }
 }

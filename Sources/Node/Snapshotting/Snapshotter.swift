@@ -15,9 +15,13 @@ public struct Snapshotter: ~Copyable {
     public var unsaved = UnsavedGroups()
     /// What the archive has, while the log is kept for it: see `truncationLimit`.
     public var awaitedArchive: ArchiveProgress?
+    /// What the archive has, while it is more than a moment behind, however far.
+    public var delayedArchive: ArchiveProgress?
     var moveBudget = MoveBudget()
     public var replays = Replays()
-    /// `LogGrowth.bytes` as of the last check.
+    /// As of the last check.
+    var growth = LogGrowth()
+    /// `growth.bytes`, or 0 while the disk is short of space.
     public internal(set) var growthBytes = 0
     /// Commands for the host's snapshot thread, in order.
     private var commands: [SnapshotCommand] = []

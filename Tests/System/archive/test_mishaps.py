@@ -2,11 +2,14 @@
 
 import datetime
 import os
+import random
 import shutil
 import time
 
 from ..harness import wait
+from ..harness.loading import load, random_values
 from ..harness.marks import slow
+from ..harness.resp import info
 from .load import overrun_the_log
 from .support import clock_ahead, destroy, digest, time_text, wait_until_archived
 from .test_following import catch_up, pair, wait_for_error
@@ -192,3 +195,21 @@ def test_promoted_cluster_is_made_a_standby_at_once(site):
     assert [reader("SET mine 1"), reader("CONFIG", "SET", "standby-of", site.storage.url)] == ["OK", "OK"]
     wait_for_error(standby, "only an empty one")
     assert reader("GET mine") == b"1"
+
+
+def test_flush_keeps_the_log_that_the_archive_lacks(site):
+    cluster, node = single(site, "wal-max-size 16mb")
+    client = site.client(node.port)
+    load(node.port, random_values(60_000, 1000, random.Random()), window=3)
+    assert client("SAVE") == "OK"
+    wait_until_archived(cluster)
+    site.storage.fail()
+    overrun_the_log(client, 40)
+    wait(lambda: info(node.port, "archive")["archive_lagging"] == "1", "the archive lags", 40)
+    assert client("FLUSHALL") == "OK"
+    # The log's limit is recomputed ten times a second.
+    time.sleep(1)
+    assert client("SAVE") == "OK"
+    site.storage.heal()
+    wait_until_archived(cluster)
+    assert site.listing()["gaps"] == []

@@ -93,6 +93,19 @@ def test_full_disk_shows_before_a_write_fails(site):
     site.in_child(PRIVATE_MOUNTS, fill_disk_beside_idle_node)
 
 
+def outgrow_the_disk_with_the_log(site):
+    node = site.node("n1", "wal-max-size 1gb")
+    run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=600m", "tmpfs", node.dir)
+    client, value = node.start().ready().client(), os.urandom(1 << 20)
+    wait(lambda: [client("SET", "a", value) for _ in range(10)] and "log-disk-low" in node.log(), "the disk is short of space", 60)
+    wait(lambda: info(node.port, "persistence")["disk_space"] == "ample", "the released log is reused")
+    client.ok("SET", "a", 1)
+
+
+def test_released_log_frees_a_full_disk(site):
+    site.in_child(PRIVATE_MOUNTS, outgrow_the_disk_with_the_log)
+
+
 def test_leader_with_slow_syncs(site):
     cluster, leader = impair_leader(site, "slow", count=3)
     wait(lambda: (found := row(cluster, leader))["state"] == "disk-slow" and not found["leads"], "it has stepped down", 15)
@@ -119,10 +132,10 @@ def test_snapshot_that_hangs(site):
     wait(is_replaced, "the node is replaced", 60)
 
 
-def overwrite(client, megabytes, pause=0.1):
-    """Cycles through 100 MB of keys."""
+def overwrite(client, megabytes, pause=0.1, data=100):
+    """Cycles through `data` megabytes of keys."""
     for first in range(0, megabytes * 100, 100):
-        assert set(client.many([["SET", number % 10_000, os.urandom(10_000)] for number in range(first, first + 100)])) == {"OK"}
+        assert set(client.many([["SET", number % (100 * data), os.urandom(10_000)] for number in range(first, first + 100)])) == {"OK"}
         time.sleep(pause)
 
 
@@ -136,10 +149,52 @@ def test_three_nodes_on_one_disk(site):
     site.in_child(PRIVATE_MOUNTS, share_one_disk)
 
 
+def on_small_disks(site, megabytes, *directives):
+    """Three nodes, with disks of these sizes."""
+    for number, size in enumerate(megabytes, 1):
+        run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=%dm" % size, "tmpfs", site.path("n%d" % number))
+    return Cluster(site, "dir " + site.path("{name}"), "wal-max-size 16mb", *directives)
+
+
+def has_run_out_of_space(cluster):
+    return any(text in node.log() for node in cluster.nodes for text in ("snapshot-failed", "log-disk-full"))
+
+
+def grow_while_a_voter_is_down(site):
+    cluster = on_small_disks(site, [400] * 3)
+    cluster.tool("status", "--wait")
+    cluster.nodes[2].stop()
+    client = site.client(cluster.port)
+    overwrite(client, 300, 0.12, data=200)
+    cluster.nodes[2].start()
+    cluster.tool("status", "--wait", "--timeout", "90")
+    assert not has_run_out_of_space(cluster)
+
+
+@slow
+def test_data_outgrows_one_group_while_a_voter_is_down(site):
+    site.in_child(PRIVATE_MOUNTS, grow_while_a_voter_is_down)
+
+
+def catch_up_on_the_smallest_disk(site):
+    cluster = on_small_disks(site, [900, 900, 360], "auto-split no")
+    client, node = site.client(cluster.port), cluster.nodes[2]
+    overwrite(client, 130, 0.06)
+    node.stop()
+    overwrite(client, 175, 0.04)
+    node.start()
+    overwrite(client, 60, 0.3)
+    cluster.tool("status", "--wait", "--timeout", "30")
+    assert not has_run_out_of_space(cluster)
+
+
+@slow
+def test_backlog_fits_the_followers_disk(site):
+    site.in_child(PRIVATE_MOUNTS, catch_up_on_the_smallest_disk)
+
+
 def freeze_the_receiver(site):
-    for number in 1, 2, 3:
-        run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=380m", "tmpfs", site.path("n%d" % number))
-    cluster = Cluster(site, "dir " + site.path("{name}"), "wal-max-size 16mb", "auto-split no")
+    cluster = on_small_disks(site, [380] * 3, "auto-split no")
     client, node = site.client(cluster.port), cluster.nodes[2]
     node.stop()
     overwrite(client, 150, 0.02)
@@ -154,7 +209,7 @@ def freeze_the_receiver(site):
     assert min(free) > 30 << 20, "only %d bytes were free" % min(free)
     node.process.send_signal(signal.SIGCONT)
     wait(lambda: overwrite(client, 5, 0.04) or cluster.is_settled(), "it catches up under load", 60)
-    assert not any(text in each.log() for each in cluster.nodes for text in ("snapshot-failed", "log-disk-full"))
+    assert not has_run_out_of_space(cluster)
 
 
 @slow
@@ -163,9 +218,7 @@ def test_frozen_receiver_fills_no_disk(site):
 
 
 def fill_small_disks(site):
-    for number in 1, 2, 3:
-        run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=150m", "tmpfs", site.path("n%d" % number))
-    cluster = Cluster(site, "dir " + site.path("{name}"), "initial-groups 8", "wal-max-size 16mb", "merge-after 1")
+    cluster = on_small_disks(site, [150] * 3, "initial-groups 8", "merge-after 1")
     client = site.client(cluster.port)
     for _ in range(3):
         overwrite(client, 80)

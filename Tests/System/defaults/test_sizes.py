@@ -1,22 +1,26 @@
 """Data that is many times `wal-max-size`. `scripts/bench --gigabytes` measures the same at full size."""
 
 import contextlib
+import itertools
 import json
 import pathlib
 import random
+import re
 import resource
+import signal
 
 import pytest
 
-from ..harness import TOOL, repeating, run, wait
+from ..harness import TOOL, repeating, run, same, wait
 from ..harness.cluster import Cluster
 from ..harness.loading import load, random_values
-from ..harness.marks import alone
-from ..harness.nodes import cpu_seconds, free_port, spawn_node, written_bytes
+from ..harness.marks import alone, slow
+from ..harness.nodes import cpu_seconds, free_port, is_leader, spawn_node, written_bytes
 from ..harness.resp import call, info, table
 from ..harness.traffic import Traffic
 
 KEYS = 100_000
+DOCUMENT = json.dumps([{"id": number, "n": 0} for number in range(10_000)])
 pytestmark = alone
 
 
@@ -48,19 +52,25 @@ def test_split_while_snapshots_never_pause(site):
         wait(lambda: len(table(first.port, "SKEIN.GROUPS")) > 1, "the group is split", 20)
 
 
+def repeat_for(seconds, node, action):
+    """The seconds are the node's CPU time."""
+    end = cpu_seconds(node.process.pid) + seconds
+    while cpu_seconds(node.process.pid) < end:
+        action()
+
+
+def increment_for(seconds, node):
+    """Sends slow writes."""
+    client = node.client()
+    client("JSON.SET", "d", "$", DOCUMENT, "NX")
+    [first] = json.loads(client("JSON.GET", "d", "$[7].n")[1:])
+    counts = itertools.count(first + 1)
+    repeat_for(seconds, node, lambda: same(client("JSON.NUMINCRBY", "d", "$[?(@.id==7)].n", 1), b"$[%d]" % next(counts)))
+
+
 def test_slow_commands_are_replayed_only_briefly(site):
     [node] = site.cluster(1, "wal-max-size 1gb")
-    # A turn replays a fixed number of bytes. The long name keeps turns short, so that the node replies meanwhile.
-    client, count, key = node.client(), 0, "d" * 1000
-    client.ok("JSON.SET", key, "$", json.dumps([{"id": number, "n": 0} for number in range(10_000)]))
-
-    def increment_for(seconds):
-        nonlocal count
-        end = cpu_seconds(node.process.pid) + seconds
-        while cpu_seconds(node.process.pid) < end:
-            count += 1
-            assert client("JSON.NUMINCRBY", key, "$[?(@.id==7)].n", 1) == b"$[%d]" % count
-    increment_for(8)
+    increment_for(8, node)
     node.kill()
     node.start()
     fields = wait(lambda: (fields := info(node.port, "persistence"))["loading"] == "1" and fields, "it reports the replay")
@@ -68,14 +78,57 @@ def test_slow_commands_are_replayed_only_briefly(site):
     assert "% loaded" in run(TOOL, "status", "-p", node.port, code=None)
     assert call(node.port, "GET", "a").startswith(b"-LOADING")
     node.logs("load-progress", "seconds_left=")
-    client = node.ready().client()
-    wait(lambda: increment_for(1) or "snapshot-durable id=g1" in node.log(), "a snapshot is written", 180)
+    node.ready()
+    assert node.log().count("load-progress") >= 3, "the replay has blocked the loop"
+    wait(lambda: increment_for(1, node) or "snapshot-durable id=g1" in node.log(), "a snapshot is written", 180)
 
 
-def test_snapshots_in_nearly_full_memory(site):
+@slow
+def test_slow_reads_cause_no_snapshot(site):
+    [node] = site.cluster(1, "wal-max-size 1gb")
+    client = site.client(node.port)
+    client("JSON.SET", "d", "$", DOCUMENT)
+    repeat_for(30, node, lambda: client.many([["SET", "a", 1], ["JSON.GET", "d", "$[?(@.id==7)].n"]]))
+    assert "snapshot-begin id=g1" not in node.log()
+
+
+@pytest.mark.parametrize("absence", ["restart", "freeze"])
+def test_backlog_of_slow_commands_is_reported(site, absence):
+    def position(node, name):
+        return int(re.search(name + r"=(\d+)", info(node.port, "raft")["raft_group1"])[1])
+    absent, _, leader = sorted(site.cluster(3, "wal-max-size 1gb"), key=lambda node: is_leader(node.port))
+    absent.stop() if absence == "restart" else absent.process.send_signal(signal.SIGSTOP)
+    increment_for(4, leader)
+    commit = position(leader, "commit")
+    absent.start() if absence == "restart" else absent.process.send_signal(signal.SIGCONT)
+    wait(lambda: "loading" in [node["state"] for node in table(leader.port, "SKEIN.NODES")], "the leader knows of the backlog")
+    if absence == "restart":
+        assert position(absent.ready(), "applied") >= commit
+    wait(lambda: call(leader.port, "SKEIN.HEALTH") == b"$healthy", "it has caught up")
+
+
+def start_with_little_memory(site):
     port, limit = free_port(), 800 << 20
     spawn_node(site.cleanup, site.dir, "n1", port, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (limit, limit)))
     wait(lambda: call(port, "SET", "a", 1) == b"+OK", "it serves")
+    return port
+
+
+def test_small_writes_to_large_values_during_a_snapshot(site):
+    port = start_with_little_memory(site)
+    client, log = site.client(port), pathlib.Path(site.path("n1.log"))
+    for key in range(1600):
+        assert client("SET", key, random.randbytes(100_000)) == "OK"
+
+    def change():
+        assert set(client.many([["SETRANGE", random.randrange(1600), 5, "x"] for _ in range(40)])) == {100_000}
+    with repeating(change, 0):
+        assert call(port, "SAVE") == b"+OK"
+    assert "snapshot-abandoned" not in log.read_text() and "snapshot-durable id=g1" in log.read_text()
+
+
+def test_snapshots_in_nearly_full_memory(site):
+    port = start_with_little_memory(site)
     with pytest.raises(SystemExit, match="refused"):
         write_all(port, 1_000_000)
     assert "errorstat_OOM" in info(port, "errorstats")

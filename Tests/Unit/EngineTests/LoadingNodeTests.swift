@@ -53,16 +53,48 @@ extension EngineCluster {
         let leader = try #require(cluster.leader())
         let (client, other) = (try cluster.open(leader), try cluster.open(cluster.follower()))
         cluster.nodes[leader].process?.engine.setProcessMemory(40 << 20)
+        cluster.send("BGSAVE\r\n", client)
         for bit in 0..<2 {
-            cluster.send("BGSAVE\r\n", client)
             try #require(
                 cluster.run { cluster.lines.count { $0.contains("snapshot-begin id=g1") } > bit })
             cluster.nodes[leader].isSnapshotThreadStalled = true
             #expect(cluster.ask("SETBIT a \(bit) 1\r\n", other) == ":0\r\n")
             cluster.nodes[leader].isSnapshotThreadStalled = false
-            cluster.run(milliseconds: 2000)
         }
+        #expect(cluster.run { cluster.lines.contains { $0.contains("snapshot-durable id=g1") } })
         #expect(cluster.lines.count { $0.contains("snapshot-abandoned id=g1") } == 1)
+    }
+
+    @Test func `a node that was ready does not reply LOADING when it receives a snapshot`() throws {
+        let cluster = try large(nodes: 3)
+        let (client, node) = (try cluster.open(try #require(cluster.leader())), cluster.follower())
+        cluster.stop(node)
+        for _ in 0..<2 { _ = cluster.ask("INCR b\r\nBGSAVE\r\n", client, milliseconds: 2000) }
+        cluster.nodes[node].isSnapshotThreadStalled = true
+        try cluster.start(node)
+        cluster.run(milliseconds: 1000)
+        let own = try cluster.open(node)
+        #expect(cluster.ask("SKEIN.READY\r\n", own).hasPrefix("-LOADING"))
+        cluster.run(milliseconds: 4000)
+        #expect(cluster.ask("SKEIN.READY\r\n", own) == "+OK\r\n")
+        cluster.nodes[node].isSnapshotThreadStalled = false
+        try #require(cluster.run { cluster.replica(node)?.isLoading == true })
+        cluster.nodes[node].isSnapshotThreadStalled = true
+        cluster.run(milliseconds: 200)
+        #expect(cluster.ask("INCR b\r\nGET b\r\n", own) == ":3\r\n$1\r\n3\r\n")
+    }
+
+    @Test func `a node that wins an election while it is loading hands over`() throws {
+        let cluster = try large(nodes: 3)
+        let (leader, loading) = (try #require(cluster.leader()), cluster.follower())
+        let healthy = 3 - leader - loading
+        try cluster.restartLoading(loading)
+        cluster.hold(from: leader, to: healthy)
+        try #require(cluster.ask("INCR b\r\n", try cluster.open(leader)) == ":1\r\n")
+        cluster.stop(leader)
+        try #require(cluster.run { cluster.leader() == loading })
+        #expect(cluster.run(seconds: 1) { cluster.leader() == healthy })
+        #expect(cluster.ask("INCR b\r\n", try cluster.open(healthy)) == ":2\r\n")
     }
 
     @Test func `a node is listed as loading, and gets no leadership until it has loaded`() throws {

@@ -28,6 +28,21 @@ import Testing
         return text
     }
 
+    @Test func `groups take turns while each is due again at the end of its snapshot`() throws {
+        let cluster = try Self.cluster(nodes: 1, groups: 4)
+        let value = Self.value(1, bytes: 40 << 10)
+        // One key of each group.
+        let clients = try ["b", "c", "d", "a"].map { ($0, try cluster.open(0)) }
+        for _ in 0..<100 {
+            for (key, client) in clients { cluster.send("SET \(key) \(value)\r\n", client) }
+            cluster.step()
+        }
+        let counts = (1...4).map { group in
+            cluster.lines.count { $0.contains("snapshot-durable id=g\(group)") }
+        }
+        #expect(counts.allSatisfy { $0 > 2 }, "\(counts)")
+    }
+
     /// Writes keys of about `bytes` bytes through a node.
     static func fill(
         _ cluster: EngineCluster, _ node: Int, _ range: Range<Int>, bytes: Int = 400

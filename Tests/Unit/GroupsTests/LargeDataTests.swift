@@ -28,11 +28,21 @@ import Testing
         }
     }
 
+    @Test func `a follower takes a backlog only if its next snapshot fits beside it`() {
+        var growth = LogGrowth(percentage: 100, baseBytes: 10, keyBytes: 1000, snapshotBytes: 1000)
+        growth.diskBytes = 5600
+        #expect(growth.backlogBytesMax >= 2 * growth.bytes + 2 * growth.baseBytes)
+        growth.diskBytes = 3200
+        #expect(growth.backlogBytesMax < 1200)
+    }
+
     @Test func `free space is divided if other nodes may share the disk`() {
         var host = HostFacts()
-        (host.diskTotalBytes, host.diskUsedBytes, host.diskFreeBytes) = (600, 100, 480)
+        (host.diskTotalBytes, host.diskOtherBytes, host.diskFreeBytes) = (600, 20, 480)
         #expect(host.diskShare(peerCount: 2) == 580)
         host.diskFreeBytes = 300
+        #expect(host.diskShare(peerCount: 2) == 580)
+        host.diskOtherBytes = 200
         #expect([0, 2, 60].map(host.diskShare) == [400, 200, 200])
     }
 
@@ -47,7 +57,8 @@ import Testing
             if pace.holdsWrites { pause += 1 } else { (turns, pause) = (turns + 1, 0) }
             longest = max(longest, pause)
             _ = pace.charge(
-                loggedBytes: turns << 20, slowTime: .milliseconds(Int64(turns) * slowMilliseconds))
+                loggedBytes: turns << 20, oldValueBytes: 0,
+                slowTime: .milliseconds(Int64(turns) * slowMilliseconds))
             pace.pay(512 << 10)
         }
         return (turns, longest)
@@ -59,6 +70,16 @@ import Testing
         #expect(120...130 ~= short.turns && short.longestPause < 20)
         let slow = admitted(isMemoryShort: false, slowMilliseconds: 100)
         #expect(200...240 ~= slow.turns && slow.longestPause < 20)
+    }
+
+    @Test func `a small command that retains a large value delays the next ones`() {
+        var pace = SnapshotPace(dataBytes: 1 << 30)
+        pace.isMemoryShort = true
+        _ = pace.charge(loggedBytes: 100, oldValueBytes: 1 << 20, slowTime: .seconds(0))
+        #expect(pace.holdsWrites)
+        pace.pay(8 << 20)
+        _ = pace.charge(loggedBytes: 200, oldValueBytes: 1 << 20, slowTime: .seconds(0))
+        #expect(!pace.holdsWrites)
     }
 
     @Test func `a load's time left follows its net progress`() {

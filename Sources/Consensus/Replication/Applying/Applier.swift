@@ -64,7 +64,7 @@ public struct Applier: ~Copyable {
     /// Applies committed entries, as far as `allowance` permits. Returns the first entry that must be fetched from disk,
     /// if one is missing in memory.
     ///
-    /// - Parameter sliceBytes: how much of the fetched entries to apply at once; at least one entry.
+    /// - Parameter sliceBytes: how much of the fetched entries to apply at once, counting their `writeWork`; at least one entry.
     mutating func apply(
         _ allowance: inout ApplyAllowance, sliceBytes: Int, isLeader: Bool,
         _ core: borrowing RaftCore,
@@ -104,8 +104,10 @@ public struct Applier: ~Copyable {
                 hasMoreToApply = found == .mustWait
                 return hasMoreToApply || isFetching ? nil : next
             }
+            let workBefore = state.context.writeWork
             state.apply(
                 kind: kind, version: version, index: next, payload: work.readable, &delivery)
+            allowance.spend(state.context.writeWork - workBefore)
             loggedBytes += work.count + ReplicationLimits.entryLogOverhead
             work.removeAll()
             scratch = work
@@ -189,8 +191,10 @@ public struct Applier: ~Copyable {
         let (records, start) = (fetched[0].records, fetched[0].offset)
         let rest = records.span.extracting(start...)
         var entries = EntryRecords(rest)
+        let workBefore = state.context.writeWork
         do throws(DecodeError) {
-            while entries.offset < bytes, state.failure == nil, !Self.isPaused(state, delivery),
+            while entries.offset + state.context.writeWork - workBefore < bytes,
+                state.failure == nil, !Self.isPaused(state, delivery),
                 let entry = try entries.next()
             {
                 // The state may have been replaced since the fetch began.

@@ -43,6 +43,9 @@ public struct ApplyAllowance {
         return true
     }
 
+    /// Charges the `CommandContext.writeWork` of an entry that has been applied, so that small but slow commands end the turn, too.
+    mutating func spend(_ work: Int) { left -= work }
+
     /// Whether a slice of the entries that were read back from disk may be applied. A turn has one, besides its bytes.
     mutating func takeFetchedSlice() -> Bool { !exchange(&hasAppliedFetched, with: true) }
 

@@ -84,11 +84,11 @@ extension Replica {
         state.refuseSkippedReads(&delivery)
     }
 
-    /// Whether it has applied all committed entries and those that its log had at the start, or must wait for a snapshot.
+    /// Whether it has applied all entries that its leader has committed and those that its log had at the start, or must wait for a snapshot.
     public var hasReplayedLog: Bool {
-        !isLoading
-            && (lacksState
-                || state.applied >= max(core.commit, min(core.lastIndex, applier.replayEnd)))
+        guard hasState else { return !isLoading }
+        return !core.isBehindLeader
+            && state.applied >= max(core.commit, min(core.lastIndex, applier.replayEnd))
     }
 
     public mutating func abandonLoading() { loader = nil }

@@ -77,6 +77,11 @@ extension Keyspace {
     /// Heap bytes in use only because of the image in progress: old contents of changed keys, and
     /// copied nodes of collections.
     public var imageHeldBytes: Int { core.state.image.bytes }
+
+    /// What counts toward `limitImage`: `imageHeldBytes`, and the long strings that a change has copied or will copy.
+    public var imageChargedBytes: Int {
+        core.state.image.bytes + core.state.image.sharedStringBytes
+    }
 }
 
 extension KeyspaceCore {

@@ -4,16 +4,19 @@ extension Strings {
     /// The string commands, with the facts of Redis 7.4, or of the server that has them.
     static let commands: [CommandSpec] = [
         CommandSpec("get", arity: 2, [.readonly, .fast], .string, keys: .read, get),
-        CommandSpec("set", arity: -3, [.write, .denyoom], .string, keys: .one(.ofSet), set),
+        CommandSpec("set", arity: -3, [.write, .denyoom], .string, keys: .one(.ofSet), set).with(
+            .cheap),
         CommandSpec(
             "setnx", arity: 3, [.write, .denyoom, .fast], .string,
             keys: .one(.at(1, [.ow, .insert])), setnx),
         CommandSpec(
             "setex", arity: 4, [.write, .denyoom], .string, keys: .one(.at(1, [.ow, .update])),
-            setex),
+            setex
+        ).with(.cheap),
         CommandSpec(
             "psetex", arity: 4, [.write, .denyoom], .string, keys: .one(.at(1, [.ow, .update])),
-            psetex),
+            psetex
+        ).with(.cheap),
         CommandSpec(
             "getset", arity: 3, [.write, .denyoom, .fast], .string, keys: .readAndUpdate, getset),
         CommandSpec("getdel", arity: 2, [.write, .fast], .string, keys: .readAndDelete, getdel),

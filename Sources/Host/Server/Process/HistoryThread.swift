@@ -18,7 +18,7 @@ final class HistoryThread: Sendable {
         var isWriting = false
         /// From when on the file should be replaced, in nanoseconds; nil if it need not.
         var compactionAt: UInt64?
-        var directoryBytes = (all: 0, data: 0)
+        var directoryBytes = (all: 0, data: 0, others: 0)
         var isStopping = false
     }
 
@@ -26,7 +26,7 @@ final class HistoryThread: Sendable {
 
     /// - Parameter fileBytes: the size of the file; nil if it is damaged.
     init(
-        _ file: HistoryFile, fileBytes: Int?, directory: String, _ store: StoreDirectory?,
+        _ file: HistoryFile, fileBytes: Int?, directory: DataDirectory, _ store: StoreDirectory?,
         _ log: Logger
     ) throws(UVError) {
         if fileBytes == nil { state.withLock { $0.compactionAt = 0 } }
@@ -39,10 +39,12 @@ final class HistoryThread: Sendable {
                 if monotonicNanoseconds() >= checkAt {
                     if let store { store.watch.check(store.condition, log) }
                     if checks.isMultiple(of: 3) {
-                        let own = Self.bytes(in: directory)
-                        let cold = Self.bytes(in: "\(directory)/\(StoreDirectory.name)").all
+                        let own = Self.bytes(in: directory.path)
+                        let cold = Self.bytes(in: directory.path(of: StoreDirectory.name)).all
+                        let taken = (directory.totalBytes ?? 0) - (directory.freeBytes ?? 0)
+                        let others = max(0, taken - own.all - cold)
                         state.withLock {
-                            $0.directoryBytes = (own.all + cold, own.snapshots + cold)
+                            $0.directoryBytes = (own.all + cold, own.snapshots + cold, others)
                         }
                     }
                     checkAt = monotonicNanoseconds() + Self.second
@@ -108,8 +110,9 @@ final class HistoryThread: Sendable {
         return bytes
     }
 
-    /// The disk space that the node's files took a few seconds ago: all, and the snapshots and the value store.
-    var directoryBytes: (all: Int, data: Int) { state.withLock { $0.directoryBytes } }
+    /// The disk space that the node's files took a few seconds ago: all, and the snapshots and the value store. And the
+    /// space that was taken by anything else at that moment.
+    var directoryBytes: (all: Int, data: Int, others: Int) { state.withLock { $0.directoryBytes } }
 
     /// Whether the file is too long, is damaged or lacks records, so that it is time to `replace` it.
     var wantsReplacement: Bool {

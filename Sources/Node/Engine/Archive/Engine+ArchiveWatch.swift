@@ -8,8 +8,10 @@ internal import Snapshotting
 
 /// What a node knows about the archive while `archive-url` is set.
 @_spi(Admin) public struct ArchiveWatch {
-    /// From this lag on the node warns, and no longer keeps its log for the archiver.
+    /// From this lag on the node warns, and keeps its log for the archiver only as far as `wal-growth-percentage` allows.
     public static let lagMax = Interval.seconds(15)
+    /// A working archive lags by less.
+    static let usualLagMax = Interval.seconds(2)
     /// An error's text may change with each attempt, so errors are logged at most this often.
     static let errorInterval = Interval.seconds(60)
 
@@ -33,7 +35,7 @@ extension Engine {
     /// Measures the archive's lag, and logs its changes. Call once a second, and with each report of the archiver.
     mutating func watchArchive(report: ArchiveProgress? = nil) {
         let (url, now) = (context.configuration.archive.url, context.now.boot)
-        groups.snapshots.awaitedArchive = nil
+        (groups.snapshots.awaitedArchive, groups.snapshots.delayedArchive) = (nil, nil)
         if archive?.meter.progress.url != url { archive = nil }
         guard !url.isEmpty else { return }
         var watch = archive ?? ArchiveWatch(meter: ArchiveLag(url: url, now: now))
@@ -56,6 +58,7 @@ extension Engine {
             context.log(.warning, "archive-failed error=\"\(progress.error)\"")
         }
         if !isLagging { groups.snapshots.awaitedArchive = progress }
+        if lag >= ArchiveWatch.usualLagMax { groups.snapshots.delayedArchive = progress }
         archive = watch
     }
 

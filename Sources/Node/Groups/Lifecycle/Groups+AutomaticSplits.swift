@@ -48,9 +48,10 @@ extension Groups {
                 !replicas[group].isClosedForSplit, prepareToSplit(group, map, peers, context),
                 // A disconnected member would have to catch up with a chain of splits. But the replica of one that has been
                 // declared dead may be too large to be replaced in one piece.
-                replicas[group].core.members.voters.allSatisfy({
-                    $0 == context.id || peers.isLinked($0) || map.member($0.raw)?.isAway == true
-                })
+                outgrowsDisks(group, context)
+                    || replicas[group].core.members.voters.allSatisfy({
+                        $0 == context.id || peers.isLinked($0) || map.member($0.raw)?.isAway == true
+                    })
             else { continue }
             if !meter.isSplitSuggested {
                 self.meters[group]?.isSplitSuggested = true
@@ -86,6 +87,12 @@ extension Groups {
             return true
         }
         return false
+    }
+
+    /// Whether the group's split cannot wait for an absent voter. Later, the new groups' snapshots would not fit beside its own.
+    func outgrowsDisks(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
+        guard let blocks = meters[group]?.blocks else { return false }
+        return context.cluster.ranges?.outgrowsDisks(bytes: GroupLoad(sumOf: blocks).bytes) == true
     }
 
     private func decideSplit(

@@ -197,10 +197,10 @@ extension Groups {
             !replicas[group].state.hasLocks(olderThan: drainTimeout(context), context.moment)
         else { return false }
         let commit = replicas[group].core.commit
-        // A link can outlast its node for minutes, and the plan of a merge would time out.
-        let isMerging = map.isMerging(group.raw)
+        // A link can outlast its node for minutes, and the plan of a merge would time out, or the disks fill up.
+        let isUrgent = map.isMerging(group.raw) || outgrowsDisks(group, context)
         let areCurrent = replicas[group].core.followers.allSatisfy {
-            $0.isReader || !peers.isLinked($0.id) || isMerging && !context.reaches($0.id)
+            $0.isReader || !peers.isLinked($0.id) || isUrgent && !context.reaches($0.id)
                 || $0.state == .replicate
                     && replicas.expectedMatch(of: $0, in: group, context) + Self.lagMax >= commit
         }

@@ -43,7 +43,9 @@ public struct ClusterHealth {
             context.liveness.isLoading($0) || context.cluster.space(of: $0) ?? .ample != .ample
                 || context.cluster.hello(of: $0)?.disk ?? .ok != .ok
         }
-        if context.isLoading || !context.capacity.isDiskHealthy { impaired.insert(context.id) }
+        if context.isLoading || context.liveness.isLoading || !context.capacity.isDiskHealthy {
+            impaired.insert(context.id)
+        }
         let wanted = context.replicasWanted
         for group in [GroupID.system] + map.groups.map({ GroupID($0.id) }) {
             let voters = replicas.voters(of: group, in: map)

@@ -88,10 +88,8 @@ public struct CommandLog: ~Copyable {
     private static let slowPerSecondMax = 128
     private static let writesMax = 4096
 
-    /// Whether a command can take long by itself, by its id. Redis counts the plain SET as slow because of its options.
-    private let isCostly = CommandTable.all.map {
-        !$0.flags.contains(.fast) && !["set", "setex", "psetex"].contains($0.name.description)
-    }
+    /// `CommandSpec.mayBeSlow`, by the command's id.
+    private let isCostly = CommandTable.all.map(\.mayBeSlow)
     private var directives = CommandLogDirectives()
     /// The least wait, reply and request that is of interest.
     private var waitMin = Interval(nanoseconds: .max)

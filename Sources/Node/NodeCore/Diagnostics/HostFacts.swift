@@ -30,6 +30,8 @@ public struct HostFacts: Sendable {
     /// Bytes that the files in the data directory take; and the part of it in snapshots and the value store.
     public var diskUsedBytes = 0
     public var diskDataBytes = 0
+    /// Bytes of the file system that were neither free nor in the data directory, when that was last measured.
+    public var diskOtherBytes = 0
     /// Whether somebody has deleted the WAL's open file since the start.
     public var isLogDeleted = false
     /// The WAL's files are preallocated, so a disk can be full long before a write fails.
@@ -40,8 +42,10 @@ public struct HostFacts: Sendable {
     /// Nodes cannot tell whether they share a file system, as containers on one machine do. So if other files take as much space
     /// as one or two more nodes would, the free space is divided as if they were such nodes.
     public func diskShare(peerCount: Int) -> Int {
-        let nodes = (diskTotalBytes - diskFreeBytes + diskUsedBytes / 2) / max(1, diskUsedBytes)
-        return diskUsedBytes + diskFreeBytes / max(1, min(nodes, peerCount + 1, 3))
+        // `diskUsedBytes` is some seconds old, and the node's own growth must not look like another node.
+        let own = max(1, diskTotalBytes - diskFreeBytes - diskOtherBytes)
+        let others = (diskOtherBytes + own / 2) / own
+        return own + diskFreeBytes / (1 + min(others, peerCount, 2))
     }
     /// Since the start: how often and how long the storage engine has stalled writes, and its errors.
     public var storeStalls = 0

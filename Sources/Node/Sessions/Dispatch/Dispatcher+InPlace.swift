@@ -89,10 +89,11 @@ extension Dispatcher {
         _ session: inout Session, _ spec: CommandSpec, _ replicas: borrowing LocalReplicas,
         _ context: inout NodeContext
     ) -> Step {
-        if context.isLoading {
+        let reason = whyNotReady(replicas, context)
+        if context.isLoading || context.isStarting && reason == nil {
             return reject(&session, spec, Self.loadingError, &context)
         }
-        guard let reason = whyNotReady(replicas, context) else {
+        guard let reason else {
             return replyInPlace(&session, spec, &context) { $0.ok() }
         }
         return replyInPlace(&session, spec, &context) { $0.error(text: "CLUSTERDOWN \(reason)") }
