@@ -7,7 +7,7 @@ MODES = {
     "--archive": "archive:main", "--etcd": "etcd:main", "--eviction": "eviction:main", "--failover": "failover:main",
     "--groups-table": "tables:groups_table", "--http": "gateway:main", "--import": "importing:main", "--nodes-table": "sizes:main",
     "--overload": "overload:main", "--redis-table": "tables:redis_table", "--report": "report.main:main", "--security": "security:main",
-    "--gigabytes": "gigabytes:main", "--storage": "storage:main", "--tiering": "tiering:main",
+    "--gigabytes": "gigabytes:main", "--instructions": "instructions:main", "--storage": "storage:main", "--tiering": "tiering:main",
 }
 
 function = MODES[sys.argv.pop(1)] if sys.argv[1:] and sys.argv[1] in MODES else "throughput:main"
