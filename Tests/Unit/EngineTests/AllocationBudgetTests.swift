@@ -299,16 +299,17 @@ import Testing
         cluster.nodes[0].process!.engine.context.diagnostics.update(
             facts, now: Instant(nanoseconds: 0))
         let client = try cluster.open(0)
-        for (event, bit) in [("snapshot-abandoned", 0), ("snapshot-durable", 1)] {
-            let begun = cluster.lines.count { $0.contains("snapshot-begin id=g1") }
-            cluster.send("BGSAVE\r\n", client)
-            #expect(
-                cluster.run { cluster.lines.count { $0.contains("snapshot-begin id=g1") } > begun })
+        func count(_ event: String) -> Int { cluster.lines.count { $0.contains("\(event) id=g1") } }
+        // The node repeats the snapshot by itself.
+        cluster.send("BGSAVE\r\n", client)
+        for bit in 0..<2 {
+            #expect(cluster.run { count("snapshot-begin") > bit })
+            #expect(count("snapshot-abandoned") == bit && count("snapshot-durable") == 0)
             cluster.send("SETBIT a \(bit) 1\r\n", client)
-            cluster.run(milliseconds: 2000)
-            #expect(cluster.lines.count { $0.contains("\(event) id=g1") } == 1, "\(event)")
-            #expect(cluster.output(client).hasSuffix(":0\r\n"))
         }
+        cluster.run(milliseconds: 2000)
+        #expect(count("snapshot-abandoned") == 1 && count("snapshot-durable") == 1)
+        #expect(cluster.output(client).hasSuffix(":0\r\n:0\r\n"))
     }
 
     @Test func `the count of allocated bytes survives a snapshot`() throws {
