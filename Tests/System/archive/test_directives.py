@@ -40,7 +40,7 @@ def test_standby_with_the_file_of_its_primary_starts_first(site):
 
 def test_status_right_after_a_wrong_url(site):
     cluster = site.cluster(count=1)
-    cluster.tool("config", "set", "archive-url", "file:///dev/null/archive")
+    cluster.tool("config", "set", "archive-url", "file://%s/archive" % site.file("no-directory", ""))
     report = site.run("archive", "status", "-p", cluster.port, code=1).stdout
     assert "no restorable point" in report or "failing" in report
 

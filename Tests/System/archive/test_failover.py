@@ -31,7 +31,7 @@ def test_two_promotions_at_once(site):
 def test_promotion_is_cancelled(site):
     """It stays pending, because there is no archive."""
     standby = site.cluster("standby-of " + site.storage.url, count=1)
-    for url in site.storage.url + "-other", "":
+    for url in "file://" + site.path("other"), "":
         (promote := site.tool("promote", "-p", standby.port, "--timeout", 30)).wait_for("waiting")
         standby.tool("config", "set", "standby-of", url)
         promote.wait_for("cancelled")
