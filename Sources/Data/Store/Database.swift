@@ -139,7 +139,10 @@ struct Database: ~Copyable {
         return unsafe tables[slot].find(key, hash: hash)?.item
     }
 
-    mutating func insert(_ item: Item, slot: Int, hash: UInt64, _: ChangePermit) {
+    /// - Parameter defersName: the caller passes the item to `indexNames` before anything else uses the database.
+    mutating func insert(
+        _ item: Item, slot: Int, hash: UInt64, defersName: Bool = false, _: ChangePermit
+    ) {
         checkSlot(slot)
         let tables = unsafe makeTables()
         var grown = 0
@@ -147,7 +150,12 @@ struct Database: ~Copyable {
         charge(grown, slot: slot)
         unsafe blocks![slot / Self.slotsPerBlock].count += 1
         count += 1
-        if isOrdered { names.insert(item.key) }
+        if isOrdered, !defersName { names.insert(item.key) }
+    }
+
+    /// See `NameIndex.insert(namesOf:)`.
+    mutating func indexNames(of items: [Item]) {
+        if isOrdered { names.insert(namesOf: items) }
     }
 
     /// Removes an item from its table, but not from the expiry index.

@@ -64,3 +64,21 @@ extension Table {
         }
     }
 }
+
+extension Segment {
+    /// For a caller that reads the items in order. An item's header is requested first, because it holds the size of the rest.
+    func prefetchItems(after index: Int) {
+        if index + 8 < count { prefetchMemory(at: item(at: index + 8).address, bytes: 1) }
+        guard index + 2 < count else { return }
+        let item = item(at: index + 2)
+        prefetchMemory(at: item.address, bytes: min(item.blockBytes, 2 * Item.embeddedBytesMax))
+    }
+}
+
+/// Requests cache lines without waiting for them. The memory need not be valid.
+@inline(__always)
+func prefetchMemory(at address: UInt, bytes: Int) {
+    for line in stride(from: address & ~63, to: address + UInt(bytes), by: 64) {
+        unsafe skein_prefetch(UnsafeRawPointer(bitPattern: line))
+    }
+}

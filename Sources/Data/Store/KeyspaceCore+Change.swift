@@ -85,8 +85,8 @@ extension KeyspaceCore {
         }
     }
 
-    /// Adds a key that does not exist.
-    func add(_ open: OpenItem, at site: Keyspace.Site, expiry: Int64?) {
+    /// Adds a key that does not exist. For `defersName`, see `Database.insert`.
+    func add(_ open: OpenItem, at site: Keyspace.Site, expiry: Int64?, defersName: Bool = false) {
         state.version &+= 1
         if state.isKeeping {
             if state.image.isActive { state.image.keepAbsence(open.item.key, site) }
@@ -95,7 +95,7 @@ extension KeyspaceCore {
             }
         }
         state.databases[site.database].insert(
-            open.item, slot: site.slot, hash: site.hash, ChangePermit())
+            open.item, slot: site.slot, hash: site.hash, defersName: defersName, ChangePermit())
         enrol(open, at: site)
         noteChange(of: open.item, at: site)
         state.databases[site.database].charge(open.item.heapBytes, slot: site.slot)

@@ -365,7 +365,10 @@ struct Table: ~Copyable {
         if found { entry += 1 }
         while true {
             let segment = segment(at: index)
-            if entry < segment.count { return (segment.hash(at: entry), segment.item(at: entry)) }
+            if entry < segment.count {
+                segment.prefetchItems(after: entry)
+                return (segment.hash(at: entry), segment.item(at: entry))
+            }
             let span = 1 << (depth - segment.depth)
             index = (index & ~(span - 1)) + span
             if index >= directoryCount { return nil }

@@ -89,6 +89,22 @@ import Testing
         expectEqual(model.index.bytes, 0)
     }
 
+    @Test(arguments: 0..<4) func `takes names in batches`(kind: Int) {
+        var random = SeededGenerator(seed: 1)
+        var model = Model()
+        var seen: Set<[UInt8]> = []
+        for _ in 0..<600 {
+            let items = (0..<random.int(below: NameIndex.batchMax + 1))
+                .map { _ in Self.name(kind, &random) }.filter { seen.insert($0).inserted }
+                .map { OpenItem(key: $0.span, headroom: 0, hasExpiry: false) }
+            model.index.insert(namesOf: items.map(\.item))
+            for item in items { item.destroy() }
+        }
+        model.names = seen.sorted { $0.lexicographicallyPrecedes($1) }
+        model.index.checkInvariants()
+        model.compare(at: [], count: .max)
+    }
+
     @Test(arguments: [1, -1, 7919])
     func `takes a few bytes for each key`(step: Int) {
         // Ascending, descending and scattered numbers.

@@ -51,6 +51,9 @@ public struct KeyspaceLoader: ~Copyable {
     private var previous = Keyspace.Site(database: 0, slot: -1, hash: 0)
     private var previousKey = ByteBuffer()
 
+    /// Keys of the current database whose names are not in its index yet. Empty whenever other code can see the keyspace.
+    private var unindexed: [Item] = []
+
     private let merges: Bool
     /// Set it before the first bytes.
     public var sink: (any ValueSink)?
@@ -72,6 +75,7 @@ public struct KeyspaceLoader: ~Copyable {
         _ bytes: Span<UInt8>, into keyspace: inout Keyspace
     ) throws(ImageError) {
         if case .complete = phase, bytes.isEmpty { return }
+        defer { indexNames(&keyspace) }
         pending.append(bytes)
         var input = pending.take()
         var done = 0
@@ -187,6 +191,7 @@ public struct KeyspaceLoader: ~Copyable {
             guard database > site.database, database < Keyspace.databaseCount else {
                 throw ImageError.damaged(field: "database")
             }
+            indexNames(&keyspace)
             site.database = database
             return
         }
@@ -212,6 +217,7 @@ public struct KeyspaceLoader: ~Copyable {
         if let sink, !isEmbedded, count > 0, let kind = Self.passedKinds[form], sink.takes(key) {
             let isAlive = expiry.map { $0 > keyspace.expiryTime } ?? true
             if isAlive {
+                indexNames(&keyspace)
                 sink.begin(key, in: site.database, kind, count: count, expiry: expiry, &keyspace)
             }
             phase = .passing(kind, isAlive: isAlive)
@@ -486,9 +492,17 @@ public struct KeyspaceLoader: ~Copyable {
         if open.item.form == .listTree { open.shrinkListTree() }
         open.isRaw = isRaw
         self.open = nil
-        keyspace.core.add(open, at: site, expiry: open.item.hasExpiry ? open.expiry : nil)
+        keyspace.core.add(
+            open, at: site, expiry: open.item.hasExpiry ? open.expiry : nil, defersName: true)
         keyspace.core.noteCandidate(open.item)
+        unindexed.append(open.item)
+        if unindexed.count == NameIndex.batchMax { indexNames(&keyspace) }
         keysLoaded += 1
         phase = .key
+    }
+
+    private mutating func indexNames(_ keyspace: inout Keyspace) {
+        keyspace.core.state.databases[site.database].indexNames(of: unindexed)
+        unindexed.removeAll(keepingCapacity: true)
     }
 }

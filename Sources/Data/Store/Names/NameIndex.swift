@@ -49,6 +49,45 @@ struct NameIndex: ~Copyable {
         height += 1
     }
 
+    /// The most keys for one call of `insert(namesOf:)`.
+    static let batchMax = 16
+
+    /// Adds the names of distinct keys that are not in the index.
+    ///
+    /// In a large index, a search mostly waits for memory. Here all names descend one level at a time, so their cache misses
+    /// overlap (group prefetching; Chen et al., "Improving Hash Join Performance through Prefetching", 2004).
+    mutating func insert(namesOf items: [Item]) {
+        invariant(items.count <= Self.batchMax, "too many names in a batch")
+        guard let root, height > 0 else {
+            for item in items { insert(item.key) }
+            return
+        }
+        // For each name, a branch and its entry for the child that the name belongs in.
+        var paths = InlineArray<16, (branch: NameNode, at: Int)>(repeating: (root, 0))
+        for level in (1...height).reversed() {
+            for (index, item) in items.enumerated() {
+                let branch = level == height ? root : paths[index].branch.child(paths[index].at)
+                let at = branch.childEntry(for: item.key)
+                branch.child(at).prefetch(isBranch: level > 1)
+                paths[index] = (branch, at)
+            }
+        }
+        // A split would invalidate the paths, so the names that may cause one come last.
+        var isPostponed = InlineArray<16, Bool>(repeating: false)
+        for (index, item) in items.enumerated() {
+            let (branch, at) = paths[index]
+            let leaf = branch.child(at)
+            let place = leaf.search(item.key, isBranch: false)
+            if leaf.hasSpace(for: item.key, at: place) {
+                branch.setChild(add(item.key, nil, to: leaf, at: place), at: at)
+                count += 1
+            } else {
+                isPostponed[index] = true
+            }
+        }
+        for (index, item) in items.enumerated() where isPostponed[index] { insert(item.key) }
+    }
+
     private mutating func add(
         _ name: Span<UInt8>, _ child: NameNode?, to node: NameNode, at place: NameNode.Place
     ) -> NameNode {

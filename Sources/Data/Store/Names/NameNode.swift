@@ -41,6 +41,11 @@ struct NameNode: Equatable {
 
     func deallocate() { unsafe base.deallocate() }
 
+    /// Requests the memory that a search would read. Looking up the node's size would already wait for it.
+    func prefetch(isBranch: Bool) {
+        prefetchMemory(at: address, bytes: Self.bytesMax(isBranch: isBranch) * 3 / 4)
+    }
+
     /// Lets a pass move this node and those below it.
     mutating func defragment(height: Int, _ pass: inout Defragmentation) -> Bool {
         let block = unsafe pass.move(base, bytes: Self.headerBytes + capacity)
@@ -285,6 +290,13 @@ struct NameNode: Equatable {
     func forgetFirstChild() { move(from: entry(0, isBranch: true).end, to: 0) }
 
     // MARK: Changes
+
+    /// Whether a leaf stays within `bytesMax` if the name is added.
+    func hasSpace(for name: Span<UInt8>, at place: Place) -> Bool {
+        let rest = name.count - place.sharedBefore
+        return used + Self.headBytes(place.sharedBefore, rest) + rest
+            <= Self.bytesMax(isBranch: false)
+    }
 
     /// Adds a name at its place, with a child in a branch.
     func inserting(_ name: Span<UInt8>, _ child: NameNode?, at place: Place) -> NameNode {
