@@ -6,6 +6,7 @@ public struct SnapshotFileWriter: Sendable {
     public let header: SnapshotHeader
     private let headerChecksum: UInt32
     private var link: ChainLink
+    private var backoff = CompressionBackoff()
 
     /// Chunks so far.
     public var chunks: Int { link.chunks }
@@ -28,7 +29,7 @@ public struct SnapshotFileWriter: Sendable {
         let start = bytes.count
         let body = start + SnapshotFormat.chunkHeaderBytes
         bytes.append(repeating: 0, count: SnapshotFormat.chunkHeaderBytes)
-        let isCompressed = Compression.compress(chunk, into: &bytes)
+        let isCompressed = backoff.compress(chunk, into: &bytes)
         if !isCompressed { bytes.append(chunk) }
         let stored = CRC32C.checksum(bytes.readable.extracting(body...))
         let part = ChunkHeader(
@@ -44,5 +45,31 @@ public struct SnapshotFileWriter: Sendable {
         let footer = SnapshotFooter(behind: link, headerChecksum: headerChecksum)
         footer.encode(into: &bytes)
         return footer.summary(header)
+    }
+}
+
+/// Skips compression within long runs of incompressible chunks, where it would take half of the writer's CPU time.
+///
+/// At most a sixteenth of a run's length is skipped beyond its end. The choice depends only on the chunks, so replicas write equal
+/// files.
+private struct CompressionBackoff {
+    private static let skippedMax = 15
+
+    /// The number of chunks since the last one that shrank by more than 1/32.
+    private var run = 0
+    private var chunksToSkip = 0
+
+    /// Like `Compression.compress`.
+    mutating func compress(_ chunk: Span<UInt8>, into bytes: inout ByteBuffer) -> Bool {
+        run += 1
+        guard chunksToSkip == 0 else {
+            chunksToSkip -= 1
+            return false
+        }
+        let start = bytes.count
+        let isCompressed = Compression.compress(chunk, into: &bytes)
+        if isCompressed, bytes.count - start < chunk.count - chunk.count / 32 { run = 0 }
+        chunksToSkip = min(run / 16, Self.skippedMax)
+        return isCompressed
     }
 }

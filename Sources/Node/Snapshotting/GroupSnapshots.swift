@@ -179,14 +179,20 @@ public final class SnapshotTaking {
     /// Whether the host can take more chunks.
     var hasCapacity: Bool { !isFinished && given - written < SnapshotLimits.chunksAheadMax }
 
+    /// Allocates the rest of the current chunk, and returns its size. A slice that ends there reaches the host without a copy.
+    func reserveRestOfChunk() -> Int {
+        let rest = SnapshotLimits.chunkBytes - stream.count
+        // A slice exceeds its budget by up to one element.
+        stream.reserve(rest + 8192)
+        return rest
+    }
+
     /// Takes the next chunk for the host.
     func takeChunk(_ count: Int) -> SharedBytes {
         invariant(!isFinished, "a chunk after the last one")
         invariant(1...SnapshotLimits.chunkBytes ~= count, "a chunk of \(count) bytes")
-        let chunk = ByteBuffer(copying: stream.readable.extracting(0..<count))
-        stream.consume(count)
         given += 1
-        return SharedBytes(chunk)
+        return SharedBytes(stream.takeOut(0..<count))
     }
 
     func finish() {

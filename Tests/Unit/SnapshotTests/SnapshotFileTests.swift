@@ -15,6 +15,19 @@ import Testing
         #expect(Reading(bytes) == .whole(stream, summary))
     }
 
+    @Test func `compression resumes soon after a run of incompressible chunks`() {
+        let zeros = [UInt8](repeating: 0, count: 50 * 256)
+        let skipped = (1...400).map { run in
+            let start = noise(run * 256)
+            let (bytes, summary) = file(start + zeros)
+            #expect(Reading(bytes) == .whole(start + zeros, summary))
+            let extra = bytes.count - file(zeros + start).bytes.count
+            #expect(extra <= start.count / 16)
+            return extra
+        }
+        #expect(skipped.contains { $0 > 10 * 256 })
+    }
+
     @Test func `chunks that do not compress are stored as they are`() {
         let stream = noise(1000)
         let (bytes, summary) = file(stream)
