@@ -57,6 +57,8 @@ extension NodeHost {
             }
         }
         if engine.outbox.releasesMemory { skein_release_memory() }
+        // Later, a page fault that compacts memory would delay clients, and the kernel would refill memory that was returned.
+        skein_use_huge_pages(engine.isLoading ? 1 : 0)
         if engine.wantsToExpand { prepareExpansion() }
         switch engine.outbox.exit {
         case .shutdown: clients.closeGracefully { [unowned self] in stop(.shutdown) }

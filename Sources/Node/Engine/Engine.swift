@@ -116,6 +116,8 @@ public struct Engine: ~Copyable {
 
     /// The host should start the next turn without waiting for events, and call `tick` in it.
     public var hasMoreWork: Bool { context.hasMoreWork }
+    /// Whether the node is loading its data after the start, and replies -LOADING.
+    public var isLoading: Bool { context.isLoading }
 
     /// The configuration, including changes by CONFIG SET.
     public var configuration: Configuration { context.configuration }

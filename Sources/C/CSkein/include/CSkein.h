@@ -42,6 +42,10 @@ void skein_spare_addresses(void);
 /// millisecond for each megabyte of small blocks.
 void skein_release_memory(void);
 
+/// Requests transparent huge pages for the main thread's heap, once that has grown by 256 MiB, or ends the request. Call it in
+/// every turn of the loop, because the request covers only the present heap. It does nothing under an address limit.
+void skein_use_huge_pages(int is_wanted);
+
 /// Makes the calling thread yield to others: to `nice` where processors are short, to the end of the
 /// queue where the disk's scheduler knows priorities.
 void skein_yield_to_others(int nice);
