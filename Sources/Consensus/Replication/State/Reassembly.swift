@@ -59,6 +59,7 @@ struct Reassembly: UninheritedPart {
         }
         let count = UInt64(partial.bytes.count)
         if offset == count {
+            partial.bytes.reserveTightly(piece.count)
             partial.bytes.append(piece)
             partial.checksum = CRC32C.checksum(piece, continuing: partial.checksum)
             partial.lastTime = time
@@ -74,6 +75,8 @@ struct Reassembly: UninheritedPart {
         let partial = partials.remove(at: at)
         byteCount -= partial.bytes.count
         guard UInt64(partial.bytes.count) == reference.length else { return nil }
+        // A value may keep this buffer, and only its length counts toward the memory limit.
+        partial.bytes.trim(toCapacity: 0)
         let bytes = SharedBytes(partial.bytes.take())
         partial.taken = bytes
         return bytes
