@@ -12,6 +12,8 @@ public final class GradualRemoval {
     /// Oldest first. `deadline` bounds the backlog if files arrive faster than they are deleted.
     private var files: [(name: String, bytes: Int, deadline: UInt64)] = []
     private var nextStepAt: UInt64 = 0
+    /// Until a rename is durable, a power failure could bring a truncated file back under its old name.
+    private var areRenamesDurable = true
 
     /// The names of files that are being deleted begin with this.
     public static let namePrefix = "deleted-"
@@ -45,6 +47,7 @@ public final class GradualRemoval {
             canSpare(Int(status.st_size)),
             rename(path, directory.path(of: newName)) == 0
         else { return try directory.remove(name) }
+        areRenamesDurable = false
         files.append((newName, Int(status.st_size), now + Self.delayNanosecondsMax))
     }
 
@@ -53,7 +56,8 @@ public final class GradualRemoval {
         let start = monotonicNanoseconds()
         guard let file = files.first, start >= nextStepAt else { return }
         let (rest, isUrgent) = (file.bytes - Self.stepBytes, !canSpare(0))
-        if rest > 0, !isUrgent, truncateIfUnshared(file.name, to: rest) {
+        if !areRenamesDurable { areRenamesDurable = (try? directory.sync()) != nil }
+        if rest > 0, !isUrgent, areRenamesDurable, truncateIfUnshared(file.name, to: rest) {
             files[0].bytes = rest
         } else {
             // After an error, the next start tries again.
