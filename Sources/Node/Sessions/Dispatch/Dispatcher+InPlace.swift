@@ -89,14 +89,15 @@ extension Dispatcher {
         _ session: inout Session, _ spec: CommandSpec, _ replicas: borrowing LocalReplicas,
         _ context: inout NodeContext
     ) -> Step {
-        let reason = whyNotReady(replicas, context)
-        if context.isLoading || context.isStarting && reason == nil {
+        if !context.isLoading, let reason = whyNotReady(replicas, context) {
+            return replyInPlace(&session, spec, &context) {
+                $0.error(text: "CLUSTERDOWN \(reason)")
+            }
+        }
+        if context.isLoading || context.isStarting {
             return reject(&session, spec, Self.loadingError, &context)
         }
-        guard let reason else {
-            return replyInPlace(&session, spec, &context) { $0.ok() }
-        }
-        return replyInPlace(&session, spec, &context) { $0.error(text: "CLUSTERDOWN \(reason)") }
+        return replyInPlace(&session, spec, &context) { $0.ok() }
     }
 
     /// Why clients should use another node; nil if this one is ready.
