@@ -3,8 +3,9 @@
   values    one node beside Redis and Valkey with appendfsync always: loads random values of 1 KB, overwrites them, and restarts
             after kill -9 with a cold page cache. Skein also backs up and restores
   keys      the same with values of 16 bytes
-  cluster   three nodes: job queues beside the data, and then under load a snapshot with memory 85 % full, a rolling restart,
-            the replacement of a wiped node, and growth to six nodes
+  queues    job queues on three nodes, with and without other data
+  cluster   three nodes under load: a snapshot with memory 85 % full, a rolling restart, the replacement of a wiped node, and growth
+            to six nodes
   slow      a restart after slow commands
 """
 
@@ -140,8 +141,19 @@ def slow_commands(options):
         server.restart("after %d slow commands" % count)
 
 
-def compare_job_queues(options, cluster):
+@contextlib.contextmanager
+def loaded_cluster(options):
+    """Yields three nodes and the number of their keys."""
+    keys = int(4e6 * options.scale)
     with temporary_site(options.dir) as site:
+        cluster = Cluster(site, "maxmemory-policy allkeys-lru", *options.directive)
+        show("skein", "load %d keys" % keys, "%.0f SET/s; %d groups" % (fill(cluster.port, keys, 1000)[0][1], len(cluster.groups())))
+        yield cluster, keys
+
+
+def compare_job_queues(options):
+    """Uses a cluster of its own: the queues' keys are kept together, so a later growth would move only a fifth of the data."""
+    with loaded_cluster(options) as (cluster, _), temporary_site(options.dir) as site:
         full, empty = [TimedContender("Skein", each, [node.port for node in each.nodes], [node.process.pid for node in each.nodes])
                        for each in (cluster, Cluster(site, *options.directive))]
         for label, workload in ROWS["multi"], ROWS["add-job"]:
@@ -157,11 +169,7 @@ def save_with_full_memory(cluster):
 
 
 def three_nodes(options):
-    keys = int(4e6 * options.scale)
-    with temporary_site(options.dir) as site:
-        cluster = Cluster(site, "maxmemory-policy allkeys-lru", *options.directive)
-        show("skein", "load %d keys" % keys, "%.0f SET/s; %d groups" % (fill(cluster.port, keys, 1000)[0][1], len(cluster.groups())))
-        compare_job_queues(options, cluster)
+    with loaded_cluster(options) as (cluster, keys):
         count = call(cluster.port, "DBSIZE")
         with contextlib.closing(Traffic(cluster, keys, options.rate)) as traffic:
             for step, action in {
@@ -173,13 +181,14 @@ def three_nodes(options):
                 seconds, (writes, longest, errors) = seconds_for(action), traffic.take()
                 show("skein", step, "%.0f s at %.0f SET/s; longest pause %.0f ms; %d errors %s" % (
                     seconds, writes / seconds, 1000 * longest, len(errors), sorted(set(errors))[:3] or ""))
+        show("skein", "groups", "; ".join("%.1f GB on nodes %s" % (int(group["bytes"]) / 1e9, group["nodes"]) for group in cluster.groups()))
         assert call(cluster.port, "DBSIZE") == count, "keys were evicted"
 
 
 TESTS = {
     "values": lambda options: one_node(options, int(10e6 * options.scale), 1000),
     "keys": lambda options: one_node(options, int(20e6 * options.scale), 16),
-    "cluster": three_nodes, "slow": slow_commands,
+    "queues": compare_job_queues, "cluster": three_nodes, "slow": slow_commands,
 }
 
 
