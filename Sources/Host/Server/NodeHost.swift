@@ -349,7 +349,8 @@ public final class NodeHost {
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes
-        (facts.diskUsedBytes, facts.diskDataBytes, facts.diskOtherBytes) = history.directoryBytes
+        (facts.diskUsedBytes, facts.diskDataBytes, facts.diskStoreBytes, facts.diskOtherBytes) =
+            history.directoryBytes
         if let counts = storeWatch?.counts {
             (facts.storeStalls, facts.storeErrors) = (counts.stalls, counts.errors)
             facts.storeStallMicroseconds = counts.stallMicroseconds

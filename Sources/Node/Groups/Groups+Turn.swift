@@ -226,6 +226,7 @@ extension Groups {
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         var ticket: IOTicket?
+        let appendedBefore = wal.appendedBytes
         for at in replicas[group].effects.io.indices {
             let operation = replicas[group].effects.io[at]
             ticket = operation.ticket
@@ -235,6 +236,9 @@ extension Groups {
             replicas[group].write(operation.io, to: &wal, scratch: &scratch)
         }
         if let ticket { wal.add(ticket, of: group) }
+        if snapshots.pacesAllWrites, replicas[group].isLeader {
+            snapshots.noteProposed(bytes: wal.appendedBytes - appendedBefore)
+        }
         for at in replicas[group].effects.messages.indices {
             send(replicas[group].effects.messages[at], of: group, &peers)
         }

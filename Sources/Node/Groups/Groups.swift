@@ -172,18 +172,21 @@ public struct Groups: ~Copyable {
     /// The backpressure on writes from the snapshot and the WAL write in progress.
     public func writeBackpressure(_ context: borrowing NodeContext) -> WriteBackpressure {
         let imaged = snapshots.taking?.group
-        return WriteBackpressure(
+        var backpressure = WriteBackpressure(
             throttledGroup: imaged.flatMap {
                 snapshots.outrunsSnapshot($0, replicas, context) ? $0 : nil
             },
-            awaitsMemory: awaitsMemory(context),
+            holdsAllWrites: holdsAllWrites(context),
             batchUntil: wal.isWriting ? wal.batchingDeadline : nil,
             isBatching: wal.mayBatch(now: context.now.boot) && !context.isShuttingDown)
+        if snapshots.pacesAllWrites { backpressure.bytesPerTurn = EngineLimits.batchBytesMax }
+        return backpressure
     }
 
-    /// Whether writes must wait until eviction or spilling has freed memory.
-    func awaitsMemory(_ context: borrowing NodeContext) -> Bool {
+    /// Whether writes must wait until eviction or spilling has freed memory, or for a snapshot that is short of disk space.
+    func holdsAllWrites(_ context: borrowing NodeContext) -> Bool {
         pressure.holdsWrites || context.tier?.pressure.holdsWrites == true
+            || snapshots.holdsAllWrites(context)
     }
 
     // MARK: Peers

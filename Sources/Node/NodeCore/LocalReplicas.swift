@@ -77,8 +77,11 @@ extension LocalReplicas {
 public struct WriteBackpressure {
     /// The group whose log is outrunning its snapshot. It takes no writes.
     let throttledGroup: GroupID?
-    /// No group takes writes until eviction or spilling has caught up.
-    let awaitsMemory: Bool
+    /// No group takes writes until eviction, spilling or a snapshot has caught up.
+    let holdsAllWrites: Bool
+    /// The bytes of this node's commands that a group takes in one turn, and as many again of fragments. While writes are paced, a
+    /// whole queue at once would be followed by a long pause.
+    public var bytesPerTurn = Int.max
     /// During a WAL write, the deadline until which new writes may be batched. They could not be written sooner anyway,
     /// and together they become one entry, one frame and one acknowledgement: a third of the turns and messages at 50
     /// unpipelined clients. The wait is short, because a majority can commit without this node's disk.
@@ -87,17 +90,17 @@ public struct WriteBackpressure {
     let isBatching: Bool
 
     public init(
-        throttledGroup: GroupID?, awaitsMemory: Bool = false, batchUntil: Instant?,
+        throttledGroup: GroupID?, holdsAllWrites: Bool = false, batchUntil: Instant?,
         isBatching: Bool
     ) {
-        self.awaitsMemory = awaitsMemory
+        self.holdsAllWrites = holdsAllWrites
         self.throttledGroup = throttledGroup
         self.batchUntil = batchUntil
         self.isBatching = isBatching
     }
 
     /// Whether the group takes no writes now.
-    public func throttles(_ group: GroupID) -> Bool { awaitsMemory || throttledGroup == group }
+    public func throttles(_ group: GroupID) -> Bool { holdsAllWrites || throttledGroup == group }
 
     /// Whether `bytes` of commands should wait for the WAL write in progress.
     public func batches(bytes: Int) -> Bool { isBatching && bytes < EngineLimits.batchingBytesMax }

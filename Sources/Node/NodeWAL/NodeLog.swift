@@ -22,6 +22,10 @@ public struct NodeLog: ~Copyable {
     private(set) var writtenBatch: UInt64 = 0
     /// Whether a write ended in this turn.
     private var hasMoved = false
+    /// Whether the open batch truncates a group's log. The sizes of the WAL reflect that only after `seal`.
+    public private(set) var hasUnsealedTruncation = false
+    /// The size of all entries that were appended since the start.
+    public private(set) var appendedBytes = 0
     private var oldest: (holder: GroupID?, asOf: UInt64)?
     private var sealedAt = Instant(nanoseconds: 0)
     private var isProbeWanted = false
@@ -63,6 +67,7 @@ public struct NodeLog: ~Copyable {
             for index in range where Self.retires(at: index, replica.core.log) { requireSync() }
         case .start(let index, let term, let keepingRest):
             writer.start(group: group, after: index, term: term, keepingRest: keepingRest)
+            hasUnsealedTruncation = true
             if let members = replica.core.members(asOf: index), members.since > 0 {
                 write(NodeRecord.members(group: group.raw, members.encoded))
             }
@@ -86,6 +91,7 @@ public struct NodeLog: ~Copyable {
             else { invariantFailed("an entry to be written is not in memory") }
             writer.entries(
                 group: replica.group, records: scratch.readable, first: first, last: last)
+            appendedBytes += scratch.count
             first = last + 1
         }
         scratch.removeAll(keepingCapacityUpTo: 1 << 20)
@@ -98,7 +104,7 @@ public struct NodeLog: ~Copyable {
 
     /// Turns the records of this turn into a batch; nil if there are none.
     public mutating func seal(now: Instant) -> WALBatch? {
-        hasMoved = false
+        (hasMoved, hasUnsealedTruncation) = (false, false)
         var batch = writer.seal()
         if batch == nil, writer.needsIdleMark, sealedAt + Self.idleMarkAfter <= now {
             batch = writer.sealIdleMark()

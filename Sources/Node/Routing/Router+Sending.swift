@@ -84,7 +84,9 @@ extension Router {
         let isTooFast = backpressure.throttles(group)
         let mustWait =
             isTooFast || backpressure.batches(bytes: routes[group].writes.unsentBytes)
+        var (runBytes, fragmentBytes) = (0, 0)
         while routes[group].writes.unsent > 0, !isRefused, !mustWait,
+            runBytes < backpressure.bytesPerTurn,
             hasCapacityHere(group, intake.replicas)
         {
             var run = scratch.take()
@@ -93,12 +95,16 @@ extension Router {
             isRefused = !intake.add(
                 in: group, run: run.readable, queuedAt: queuedAt,
                 hasScripts: routes[group].writes.mayHaveScripts, context)
+            runBytes += run.count
             run.removeAll(keepingCapacityUpTo: 1 << 20)
             scratch = run
         }
         for at in routes[group].largeCommands.indices
         where !isRefused && !isTooFast && !intake.replicas[group].isRunningScript {
-            while !isRefused, let piece = routes[group].largeCommands.nextPiece(of: at) {
+            while !isRefused, fragmentBytes < backpressure.bytesPerTurn,
+                let piece = routes[group].largeCommands.nextPiece(of: at)
+            {
+                fragmentBytes += piece.count
                 let large = routes[group].largeCommands[at]
                 let command = large.command
                 isRefused = !intake.addFragment(

@@ -13,22 +13,27 @@ struct LogGrowth {
     /// `HostFacts.diskShare`, without the value store. Nil if it is unknown.
     var diskBytes: Int?
 
+    /// Leaves a margin for preallocated segments and for errors of the estimates.
+    static func usableBytes(of diskBytes: Int) -> Int { diskBytes / 16 * 15 }
+
+    private var usableBytes: Int? { diskBytes.map(Self.usableBytes) }
+
     /// 0 if `wal-max-size` alone decides.
     ///
     /// At its peak, the disk holds two snapshots, and a log of twice this size, twice `baseBytes`, and one more snapshot's size
     /// for a follower that is receiving one.
     var bytes: Int {
-        let affordable = diskBytes.map { ($0 / 16 * 15 - 3 * snapshotBytes) / 2 - baseBytes }
+        let affordable = usableBytes.map { ($0 - 3 * snapshotBytes) / 2 - baseBytes }
         let bytes = min(keyBytes / 100 * percentage, affordable ?? .max)
         return bytes > baseBytes / 3 ? bytes : 0
     }
 
     /// Whether the disk has space for two snapshots of each group while a third is being written.
-    var fitsOlderSnapshots: Bool { diskBytes.map { $0 / 16 * 15 >= 3 * snapshotBytes } ?? true }
+    var fitsOlderSnapshots: Bool { usableBytes.map { $0 >= 3 * snapshotBytes } ?? true }
 
     /// How much log this node can catch up on: that must fit beside its own log, and leave space for its next snapshot.
     var backlogBytesMax: Int {
-        guard let diskBytes else { return .max }
-        return max(2 * baseBytes, diskBytes / 16 * 15 - 2 * snapshotBytes - baseBytes - bytes)
+        guard let usableBytes else { return .max }
+        return max(2 * baseBytes, usableBytes - 2 * snapshotBytes - baseBytes - bytes)
     }
 }

@@ -6,7 +6,7 @@ public import Snapshot
 ///
 /// A copy may take longer than the node keeps a snapshot. So a snapshot that is being copied is *pinned*: when newer
 /// ones replace it the node drops it as usual, but its file stays until nobody has read it for `idleTime`. A pin does
-/// not keep the log from being truncated, and a full disk ends it.
+/// not keep the log from being truncated, and it ends when the next snapshots need its disk space.
 public struct SnapshotExports {
     /// A reader that is silent for this long is presumed gone.
     static let idleTime = Interval.seconds(60)
@@ -32,6 +32,8 @@ public struct SnapshotExports {
         var usedAt: Instant
         /// The node no longer needs the file.
         var isLetGo = false
+        /// The file's size once it is let go; 0 before.
+        var keptBytes = 0
     }
 
     private var reads: [Read] = []
@@ -82,6 +84,9 @@ public struct SnapshotExports {
 
     public func isPinned(_ id: SnapshotID) -> Bool { pins.contains { $0.id == id } }
 
+    /// The size of the files that stay only for their readers.
+    var keptBytes: Int { pins.reduce(0) { $0 + $1.keptBytes } }
+
     public mutating func pin(_ id: SnapshotID, now: Instant) {
         if let at = pins.firstIndex(where: { $0.id == id }) {
             pins[at].usedAt = now
@@ -95,10 +100,10 @@ public struct SnapshotExports {
 
     /// Notes that the node no longer needs a snapshot. Returns the file to remove now, if any: this
     /// one, or, if a reader still needs it, the group's older file that was kept for a reader.
-    mutating func letGo(_ id: SnapshotID) -> SnapshotID? {
+    mutating func letGo(_ id: SnapshotID, fileBytes: Int) -> SnapshotID? {
         guard let at = pins.firstIndex(where: { $0.id == id }) else { return id }
         let older = pins.first { $0.isLetGo && $0.id.group == id.group }?.id
-        pins[at].isLetGo = true
+        (pins[at].isLetGo, pins[at].keptBytes) = (true, fileBytes)
         pins.removeAll { $0.id == older }
         return older
     }

@@ -6,9 +6,9 @@ internal import Raft
 /// Some writes put the snapshot in debt, which it pays by making progress. While the debt is high, writes wait. So they slow
 /// down evenly, instead of stopping until the snapshot is complete.
 struct SnapshotPace {
-    /// While memory is short, each byte that is logged or retained owes this many. Old values then grow by about an eighth of the
-    /// data at most.
-    private static let bytesPerWrittenByte = 8
+    /// While memory or disk space is short, each byte that is logged or retained owes this many. Old values and the log then grow
+    /// by about an eighth of the data at most.
+    static let bytesPerWrittenByte = 8
     /// Slow commands owe nothing for this long, and the whole snapshot over the same time again. That bounds their replay.
     private static let slowTime = Interval.seconds(12)
     private static let debtAllowed = 2 << 20
@@ -43,6 +43,11 @@ struct SnapshotPace {
         }
         debt = min(debt, Self.debtMax)
         return grown
+    }
+
+    /// Charges writes of any group while disk space is short.
+    mutating func charge(walBytes: Int) {
+        debt = min(debt + walBytes * Self.bytesPerWrittenByte, Self.debtMax)
     }
 
     mutating func pay(_ bytes: Int) { debt = max(0, debt - bytes) }

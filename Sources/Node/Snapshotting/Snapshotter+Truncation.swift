@@ -154,7 +154,7 @@ extension Snapshotter {
     func truncationLimit(
         of group: GroupID, _ wal: borrowing NodeLog, _ context: borrowing NodeContext
     ) -> LogIndex {
-        guard let archive = awaitedArchive ?? delayedArchive, context.capacity.onDisk == .ample,
+        guard let archive = archive?.progress, context.capacity.onDisk == .ample,
             wal.heldBytes < logBytesMax(context) + context.walBytesMax / 2
         else { return .max }
         let position = archive.position(of: group.raw)

@@ -86,9 +86,13 @@ extension Snapshotter {
         _ context: inout NodeContext
     ) {
         watchReplays(replicas, wal, &context)
-        if beginCheck(now: context.now.boot) {
+        if wal.hasUnsealedTruncation {
+            // The group that has just written a snapshot would still seem to pin the WAL, and write another one.
+            postponeCheck(to: context.now.boot)
+        } else if beginCheck(now: context.now.boot) {
             wal.findOldestHolder()
             measureGroups(replicas, context)
+            diskPressure = forecastDisk(replicas, wal, context)
             renewPermit(replicas, &peers, context)
             handOverIfStuck(&replicas, context)
             expirePermits(renewedBefore: context.now.boot - Self.permitLease)
@@ -104,7 +108,8 @@ extension Snapshotter {
             }
             throttleTransfers(replicas, peers, context)
             endExports(
-                now: context.now.boot, isDiskTight: context.capacity.onDisk != .ample)
+                now: context.now.boot,
+                isDiskTight: context.capacity.onDisk != .ample || diskPressure == .exhausted)
         }
         writeSnapshot(&replicas, context)
     }
@@ -141,9 +146,36 @@ extension Snapshotter {
             }
         }
         // Otherwise a FLUSHALL would truncate the log, and with it the last writes that the archive needs to undo it.
-        if delayedArchive != nil { growth.keyBytes = max(growth.keyBytes, keyBytesBefore) }
+        if let archive, archive.lag >= ArchiveLag.usualMax {
+            growth.keyBytes = max(growth.keyBytes, keyBytesBefore)
+        }
         growthBytes = context.capacity.onDisk == .ample ? growth.bytes : 0
         if slowTime >= Self.slowTimeMax, !replays.delaysStart, let slowest { want(slowest) }
+    }
+
+    private func forecastDisk(
+        _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
+        _ context: borrowing NodeContext
+    ) -> DiskForecast.Pressure {
+        let host = context.diagnostics.host
+        guard host.diskTotalBytes > 0 else { return .none }
+        // New groups have no snapshot yet, and compress like the others.
+        var (fileBytes, rawBytes) = (1, 1)
+        for group in replicas.ids.data {
+            guard let newest = groups[group].durable.first else { continue }
+            (fileBytes, rawBytes) = (fileBytes + newest.fileBytes, rawBytes + newest.rawBytes)
+        }
+        var forecast = DiskForecast(compression: min(1, Double(fileBytes) / Double(rawBytes)))
+        for group in replicas.ids.data {
+            let bytes = replicas[group].liveBytes + replicas[group].state.context.keyspace.coldBytes
+            forecast.add(
+                fileBytes: groups[group].durable.first?.fileBytes ?? 0, dataBytes: bytes)
+        }
+        let usableBytes = LogGrowth.usableBytes(
+            of: host.diskShare(peerCount: context.cluster.peers.count))
+        return forecast.pressure(
+            availableBytes: usableBytes - wal.heldBytes - host.diskReserveBytes
+                - host.diskStoreBytes - exports.keptBytes)
     }
 
     /// Whether the WAL is near `wal-max-size` or the disk is nearly full. Idle groups may then have to free space too.
@@ -274,8 +306,10 @@ extension Snapshotter {
             replicas[group].transferLeadership(context.moment)
             if replicas[group].core.isTransferring { return }
         }
+        // If all replicas paused at once, none could lead.
+        let needsSpace = diskPressure >= .urgent && !pausesLong
         guard !replicas[group].isRunningScript,
-            cannotWait || hasPermit(group, replicas, &peers, context)
+            cannotWait || needsSpace || hasPermit(group, replicas, &peers, context)
         else {
             return
         }
@@ -386,7 +420,7 @@ extension Snapshotter {
             EngineLimits.snapshotBytesPerTurnMax)
         while budget > 0, taking.hasCapacity {
             let before = taking.stream.count
-            let slice = min(budget, SnapshotLimits.chunkBytes)
+            let slice = min(budget, taking.reserveRestOfChunk())
             let isOver = replicas[group].continueImage(
                 &taking.image, into: &taking.stream, budget: slice)
             let done = max(taking.stream.count - before, 1024)
@@ -406,8 +440,19 @@ extension Snapshotter {
 
     private func isPacing(_ context: borrowing NodeContext) -> Bool {
         guard let taking else { return false }
-        return taking.pace.holdsWrites && !taking.isFinished
+        return taking.pace.holdsWrites && (!taking.isFinished || pacesAllWrites)
             && context.capacity.disk.condition != .stalled
+    }
+
+    /// Whether the writes of all groups must keep in step with the snapshot, because they would take its disk space.
+    public var pacesAllWrites: Bool { diskPressure >= .critical && taking != nil }
+
+    /// While `pacesAllWrites`, call it with the size of the entries that this node proposes. It cannot slow other leaders down.
+    public func noteProposed(bytes: Int) { taking?.pace.charge(walBytes: bytes) }
+
+    /// Whether the writes of all groups must wait for the snapshot now.
+    public func holdsAllWrites(_ context: borrowing NodeContext) -> Bool {
+        pacesAllWrites && isPacing(context)
     }
 
     /// Whether the group's writes must wait for its snapshot: see `SnapshotPace`. They also wait when the log has grown, since the
@@ -431,7 +476,7 @@ extension Snapshotter {
         if let taking, let since = taking.waitingSince, context.now.boot - since >= .seconds(1),
             outrunsSnapshot(taking.group, replicas, context)
         {
-            stuck.append(taking.group)
+            stuck += holdsAllWrites(context) ? Array(replicas.ids.data) : [taking.group]
         }
         for group in stuck where replicas[group].isLeader && !replicas[group].core.isTransferring {
             replicas[group].transferLeadership(context.moment)

@@ -13,14 +13,13 @@ public struct Snapshotter: ~Copyable {
     public private(set) var taking: SnapshotTaking?
     public var exports = SnapshotExports()
     public var unsaved = UnsavedGroups()
-    /// What the archive has, while the log is kept for it: see `truncationLimit`.
-    public var awaitedArchive: ArchiveProgress?
-    /// What the archive has, while it is more than a moment behind, however far.
-    public var delayedArchive: ArchiveProgress?
+    /// What the archive has, and how far it is behind; nil without an archive.
+    public var archive: (progress: ArchiveProgress, lag: Interval)?
     var moveBudget = MoveBudget()
     public var replays = Replays()
     /// As of the last check.
     var growth = LogGrowth()
+    var diskPressure = DiskForecast.Pressure.none
     /// `growth.bytes`, or 0 while the disk is short of space.
     public internal(set) var growthBytes = 0
     /// Commands for the host's snapshot thread, in order.
@@ -50,6 +49,11 @@ public struct Snapshotter: ~Copyable {
         self.listed = listed
         // As in Redis, a start counts as a save.
         lastSaved = now.wall / 1000
+    }
+
+    /// What the archive has, while the log is kept for it: see `truncationLimit`.
+    public var awaitedArchive: ArchiveProgress? {
+        archive.flatMap { $0.lag < ArchiveLag.warningThreshold ? $0.progress : nil }
     }
 
     /// Whether a snapshot is being written or is wanted.
@@ -129,6 +133,8 @@ public struct Snapshotter: ~Copyable {
         checkAt = now + Self.checkInterval
         return true
     }
+
+    mutating func postponeCheck(to time: Instant) { checkAt = max(checkAt, time) }
 
     public mutating func quiesce(_ group: GroupID) { groups.quiesce(group) }
 
@@ -311,7 +317,7 @@ public struct Snapshotter: ~Copyable {
     /// Drops the oldest snapshot. Its file is removed now, or when its reader is done.
     private mutating func dropOldest(of group: GroupID) {
         let old = groups[group].durable.removeLast()
-        if let file = exports.letGo(old.id) { ask(.remove(file)) }
+        if let file = exports.letGo(old.id, fileBytes: old.fileBytes) { ask(.remove(file)) }
     }
 
     /// Drops older snapshots that no longer connect to the log, unless one is being sent to a

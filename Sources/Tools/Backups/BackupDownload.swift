@@ -215,7 +215,9 @@ struct BackupDownload {
             else {
                 // The node's disk is full, or the file is damaged.
                 throw Failure(
-                    address: node.address, reason: "TRYAGAIN Its snapshot of group \(group) is gone"
+                    address: node.address,
+                    reason:
+                        "TRYAGAIN Its snapshot of group \(group) is gone; it may be short of disk space"
                 )
             }
             try writer.write(piece, at: offset, of: snapshot)

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import random
 import shutil
 import signal
 import subprocess
@@ -10,7 +11,8 @@ import time
 
 from ..harness import TOOL, repeating, run, wait
 from ..harness.cluster import Cluster
-from ..harness.marks import slow
+from ..harness.loading import load, random_values
+from ..harness.marks import alone, slow, variants
 from ..harness.resp import call, info
 from ..harness.site import PRIVATE_MOUNTS
 
@@ -229,3 +231,32 @@ def fill_small_disks(site):
 @slow
 def test_groups_stay_small_enough_for_the_disks(site):
     site.in_child(PRIVATE_MOUNTS, fill_small_disks)
+
+
+def write_at_full_speed(site, *megabytes):
+    """Loads 300 MB, and overwrites them."""
+    cluster = on_small_disks(site, megabytes)
+    cluster.tool("status", "--wait")
+    for _ in range(2):
+        load(cluster.port, random_values(30_000, 10_000, random.Random()), window=1)
+    assert not has_run_out_of_space(cluster)
+
+
+@alone
+@variants("megabytes", [(540, 540, 540), (2700, 2700, 700)], slow=[(2700, 2700, 700)])
+def test_burst_leaves_space_for_snapshots(site, megabytes):
+    site.in_child(PRIVATE_MOUNTS, write_at_full_speed, *megabytes)
+
+
+def write_after_a_backup(site):
+    node = site.node("n1", "initial-groups 4", "auto-merge no", "auto-split no")
+    run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=230m", "tmpfs", node.dir)
+    client = site.client(node.start().ready().port)
+    overwrite(client, 100, 0.02)
+    run(TOOL, "backup", site.path("backups"), "-p", node.port)
+    overwrite(client, 100, 0.05)
+    assert "log-disk-low" not in node.log() and "snapshot-failed" not in node.log()
+
+
+def test_files_kept_for_a_backup_do_not_fill_the_disk(site):
+    site.in_child(PRIVATE_MOUNTS, write_after_a_backup)

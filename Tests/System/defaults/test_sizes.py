@@ -15,7 +15,7 @@ from ..harness import TOOL, repeating, run, same, wait
 from ..harness.cluster import Cluster
 from ..harness.loading import load, random_values
 from ..harness.marks import alone, slow
-from ..harness.nodes import cpu_seconds, free_port, is_leader, spawn_node, written_bytes
+from ..harness.nodes import cpu_seconds, free_port, is_leader, peak_resident, spawn_node, written_bytes
 from ..harness.resp import call, info, table
 from ..harness.traffic import Traffic
 
@@ -42,6 +42,13 @@ def test_write_amplification(site):
     assert int(info(node.port, "persistence")["wal_held_bytes"]) < 3 * KEYS * 1000
     node.client().ok("CONFIG", "SET", "wal-growth-percentage", 0)
     wait(lambda: int(info(node.port, "persistence")["wal_held_bytes"]) <= 16 << 20, "the fixed limit applies")
+
+
+def test_truncated_group_leaves_the_next_snapshot_to_another(site):
+    [node] = site.cluster(1, "wal-growth-percentage 0", "initial-groups 8", "auto-merge no")
+    pattern = r"snapshot-durable id=(g\d+)@(\d+).*\n.*log-cut group=\1 after=\2 .*\n.*snapshot-begin id=(g\d+)"
+    wait(lambda: write_all(node.port) or len(re.findall(pattern, node.log())) >= 12, "logs are truncated to the newest snapshots", 120)
+    assert [group for group, _, successor in re.findall(pattern, node.log()) if successor == group] == []
 
 
 def test_split_while_snapshots_never_pause(site):
@@ -77,9 +84,11 @@ def test_slow_commands_are_replayed_only_briefly(site):
     assert int(fields["loading_loaded_bytes"]) < int(fields["loading_total_bytes"]) and int(fields["loading_eta_seconds"]) > 0
     assert "% loaded" in run(TOOL, "status", "-p", node.port, code=None)
     assert call(node.port, "GET", "a").startswith(b"-LOADING")
+    client = node.client()
+    assert all(client("PING").startswith(b"-LOADING") for _ in range(50)), "the replay took fewer than 50 turns of the loop"
     node.logs("load-progress", "seconds_left=")
     node.ready()
-    assert node.log().count("load-progress") >= 3, "the replay has blocked the loop"
+    assert node.log().count("load-progress") >= 3
     wait(lambda: increment_for(1, node) or "snapshot-durable id=g1" in node.log(), "a snapshot is written", 180)
 
 
@@ -107,21 +116,28 @@ def test_backlog_of_slow_commands_is_reported(site, absence):
     wait(lambda: call(leader.port, "SKEIN.HEALTH") == b"$healthy", "it has caught up")
 
 
-def start_with_little_memory(site):
+def start_with_little_memory(site, kind=resource.RLIMIT_AS):
     port, limit = free_port(), 800 << 20
-    spawn_node(site.cleanup, site.dir, "n1", port, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (limit, limit)))
+    spawn_node(site.cleanup, site.dir, "n1", port, preexec_fn=lambda: resource.setrlimit(kind, (limit, limit)))
     wait(lambda: call(port, "SET", "a", 1) == b"+OK", "it serves")
     return port
 
 
+def test_large_values_take_the_memory_that_they_count(site):
+    [node] = site.cluster(1, "raft-log-cache 4mb")
+    load(node.port, random_values(3000, 100_000, random.Random()), window=1)
+    assert peak_resident(node.process.pid) < 1.3 * int(info(node.port, "memory")["used_memory_dataset"])
+
+
 def test_small_writes_to_large_values_during_a_snapshot(site):
-    port = start_with_little_memory(site)
+    # Under an address limit, the heap that old values have once taken lowers the capacity for keys.
+    port = start_with_little_memory(site, resource.RLIMIT_DATA)
     client, log = site.client(port), pathlib.Path(site.path("n1.log"))
-    for key in range(1600):
-        assert client("SET", key, random.randbytes(100_000)) == "OK"
+    keys = 4500
+    load(port, random_values(keys, 100_000, random.Random()), window=1)
 
     def change():
-        assert set(client.many([["SETRANGE", random.randrange(1600), 5, "x"] for _ in range(40)])) == {100_000}
+        assert set(client.many([["SETRANGE", "big:%012d" % random.randrange(keys), 5, "x"] for _ in range(250)])) == {100_000}
     with repeating(change, 0):
         assert call(port, "SAVE") == b"+OK"
     assert "snapshot-abandoned" not in log.read_text() and "snapshot-durable id=g1" in log.read_text()
@@ -181,3 +197,15 @@ def test_maintenance_under_load(site):
     _, longest, errors = traffic.take()
     print("measured: longest pause during maintenance: %.0f ms" % (1000 * longest))
     assert errors == [] and call(cluster.port, "DBSIZE") == count
+
+
+def test_huge_pages_end_with_the_load(site):
+    [node] = site.cluster(1)
+    write_all(node.port, 500_000)
+    node.kill()
+    client = node.start().ready().client()
+    heap = re.findall(r"\[heap\].*?VmFlags:([^\n]*)", pathlib.Path("/proc/%d/smaps" % node.process.pid).read_text(), re.S)
+    flags = " ".join(heap).split()
+    assert "hg" not in flags and ("nh" in flags or not pathlib.Path("/sys/kernel/mm/transparent_hugepage").exists())
+    client.ok("FLUSHALL")
+    wait(lambda: int(info(node.port, "memory")["used_memory_rss"]) < 150 << 20, "the memory is returned")

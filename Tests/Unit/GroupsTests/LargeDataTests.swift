@@ -46,6 +46,16 @@ import Testing
         #expect([0, 2, 60].map(host.diskShare) == [400, 200, 200])
     }
 
+    @Test func `after a split, the disk must hold both halves beside the old snapshot`() {
+        var forecast = DiskForecast(compression: 1)
+        forecast.add(fileBytes: 800, dataBytes: 400)
+        forecast.add(fileBytes: 0, dataBytes: 400)
+        #expect(
+            [2400, 2399, 2000, 1999, 1599].map(forecast.pressure) == [
+                .none, .urgent, .urgent, .critical, .exhausted,
+            ])
+    }
+
     /// Each turn writes 512 KB of a snapshot of 1 GB, and offers the group 1 MB of commands.
     private func admitted(isMemoryShort: Bool, slowMilliseconds: Int64) -> (
         turns: Int, longestPause: Int

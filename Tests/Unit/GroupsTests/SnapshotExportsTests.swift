@@ -16,9 +16,9 @@ import Testing
 
     @Test func `a file is removed at once unless a reader was active recently`() {
         var exports = SnapshotExports()
-        #expect(exports.letGo(id(1)) == id(1))
+        #expect(exports.letGo(id(1), fileBytes: 1) == id(1))
         exports.pin(id(2), now: start)
-        #expect(exports.letGo(id(2)) == nil)
+        #expect(exports.letGo(id(2), fileBytes: 1) == nil)
         exports.pin(id(2), now: start + .seconds(50))
         #expect(exports.expire(now: start + .seconds(109), isDiskTight: false) == [])
         #expect(exports.isPinned(id(2)))
@@ -30,16 +30,16 @@ import Testing
         var exports = SnapshotExports()
         exports.pin(id(1), now: start)
         #expect(exports.expire(now: start + .seconds(60), isDiskTight: true) == [])
-        #expect(exports.letGo(id(1)) == id(1))
+        #expect(exports.letGo(id(1), fileBytes: 1) == id(1))
     }
 
     @Test func `each group keeps one extra file, and none on a full disk`() {
         var exports = SnapshotExports()
         for index in 1...3 as ClosedRange<LogIndex> { exports.pin(id(index), now: start) }
         exports.pin(id(1, group: 2), now: start)
-        #expect(exports.letGo(id(1)) == nil)
-        #expect(exports.letGo(id(1, group: 2)) == nil)
-        #expect(exports.letGo(id(2)) == id(1))
+        #expect(exports.letGo(id(1), fileBytes: 1) == nil)
+        #expect(exports.letGo(id(1, group: 2), fileBytes: 1) == nil)
+        #expect(exports.letGo(id(2), fileBytes: 1) == id(1))
         #expect(exports.expire(now: start, isDiskTight: false) == [])
         #expect(exports.expire(now: start, isDiskTight: true).sorted() == [id(2), id(1, group: 2)])
         #expect(exports.isPinned(id(3)))

@@ -18,7 +18,7 @@ final class HistoryThread: Sendable {
         var isWriting = false
         /// From when on the file should be replaced, in nanoseconds; nil if it need not.
         var compactionAt: UInt64?
-        var directoryBytes = (all: 0, data: 0, others: 0)
+        var directoryBytes = (all: 0, data: 0, store: 0, others: 0)
         var isStopping = false
     }
 
@@ -44,7 +44,7 @@ final class HistoryThread: Sendable {
                         let taken = (directory.totalBytes ?? 0) - (directory.freeBytes ?? 0)
                         let others = max(0, taken - own.all - cold)
                         state.withLock {
-                            $0.directoryBytes = (own.all + cold, own.snapshots + cold, others)
+                            $0.directoryBytes = (own.all + cold, own.snapshots + cold, cold, others)
                         }
                     }
                     checkAt = monotonicNanoseconds() + Self.second
@@ -110,9 +110,11 @@ final class HistoryThread: Sendable {
         return bytes
     }
 
-    /// The disk space that the node's files took a few seconds ago: all, and the snapshots and the value store. And the
-    /// space that was taken by anything else at that moment.
-    var directoryBytes: (all: Int, data: Int, others: Int) { state.withLock { $0.directoryBytes } }
+    /// The disk space that the node's files took a few seconds ago: all, the snapshots with the value store, and the store
+    /// alone. Also the space that was taken by anything else at that moment.
+    var directoryBytes: (all: Int, data: Int, store: Int, others: Int) {
+        state.withLock { $0.directoryBytes }
+    }
 
     /// Whether the file is too long, is damaged or lacks records, so that it is time to `replace` it.
     var wantsReplacement: Bool {

@@ -8,10 +8,6 @@ internal import Snapshotting
 
 /// What a node knows about the archive while `archive-url` is set.
 @_spi(Admin) public struct ArchiveWatch {
-    /// From this lag on the node warns, and keeps its log for the archiver only as far as `wal-growth-percentage` allows.
-    public static let lagMax = Interval.seconds(15)
-    /// A working archive lags by less.
-    static let usualLagMax = Interval.seconds(2)
     /// An error's text may change with each attempt, so errors are logged at most this often.
     static let errorInterval = Interval.seconds(60)
 
@@ -25,7 +21,7 @@ internal import Snapshotting
 
     /// Why the archive makes no progress; empty if no reason is known.
     public func problem(now: Instant) -> String {
-        now - meter.reportedAt >= Self.lagMax && meter.progress.error.isEmpty
+        now - meter.reportedAt >= ArchiveLag.warningThreshold && meter.progress.error.isEmpty
             ? "the archiver does not report" : meter.progress.error
     }
 }
@@ -35,7 +31,7 @@ extension Engine {
     /// Measures the archive's lag, and logs its changes. Call once a second, and with each report of the archiver.
     mutating func watchArchive(report: ArchiveProgress? = nil) {
         let (url, now) = (context.configuration.archive.url, context.now.boot)
-        (groups.snapshots.awaitedArchive, groups.snapshots.delayedArchive) = (nil, nil)
+        groups.snapshots.archive = nil
         if archive?.meter.progress.url != url { archive = nil }
         guard !url.isEmpty else { return }
         var watch = archive ?? ArchiveWatch(meter: ArchiveLag(url: url, now: now))
@@ -46,7 +42,7 @@ extension Engine {
             if !report.needsOtherHost { watchdogs.archiver.confirm(now: now) }
         }
         let lag = watch.meter.lag(at: commits, now: now)
-        let isLagging = lag >= ArchiveWatch.lagMax
+        let isLagging = lag >= ArchiveLag.warningThreshold
         if exchange(&watch.isLagging, with: isLagging) != isLagging {
             context.log(
                 isLagging ? .warning : .notice,
@@ -57,8 +53,7 @@ extension Engine {
             watch.logsErrorAt = now + ArchiveWatch.errorInterval
             context.log(.warning, "archive-failed error=\"\(progress.error)\"")
         }
-        if !isLagging { groups.snapshots.awaitedArchive = progress }
-        if lag >= ArchiveWatch.usualLagMax { groups.snapshots.delayedArchive = progress }
+        groups.snapshots.archive = (progress, lag)
         archive = watch
     }
 

@@ -107,7 +107,7 @@ extension Groups {
         guard continuesStream(header, of: peer, isRead: false, &peers, context) else { return }
         if version > context.cluster.clusterVersion
             || snapshots.outrunsSnapshot(group, replicas, context)
-            || awaitsMemory(context)
+            || holdsAllWrites(context)
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
             replicas[group].inbound.spoil(peer, isRead: false)

@@ -204,7 +204,10 @@ extension Groups {
                 || $0.state == .replicate
                     && replicas.expectedMatch(of: $0, in: group, context) + Self.lagMax >= commit
         }
-        return areCurrent && snapshots.awaitBreak(in: group, now: context.now.boot)
+        // A snapshot of all of the node's data takes so long that the halves might no longer fit beside it.
+        let abandonsSnapshot = replicas.ids.data.count == 1 && outgrowsDisks(group, context)
+        return areCurrent
+            && (abandonsSnapshot || snapshots.awaitBreak(in: group, now: context.now.boot))
     }
 
     /// Whether the group's members are stable and its voters match the map. They become the new group's initial

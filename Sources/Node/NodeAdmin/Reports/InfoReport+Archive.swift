@@ -28,7 +28,7 @@ extension InfoReport {
             texts: [("url", url), ("error", problem), ("notice", progress.notice)],
             numbers: [
                 ("runs_here", engine.hostsArchiver ? 1 : 0), ("lag_ms", Int(lag.milliseconds)),
-                ("lagging", lag >= ArchiveWatch.lagMax ? 1 : 0),
+                ("lagging", lag >= ArchiveLag.warningThreshold ? 1 : 0),
                 ("failing", problem.isEmpty ? 0 : 1), ("gaps", progress.gaps),
                 ("last_cut_time", seconds(progress.cutTime)),
                 ("last_base_time", seconds(progress.baseTime)),

@@ -5,6 +5,11 @@ public import Bytes
 /// It needs only the node's own clock and logs, so the lag grows whatever has stopped: the storage, the archiver or the
 /// cuts. An entry is dated to the last sample before it, so the lag errs on the high side.
 public struct ArchiveLag {
+    /// From this lag on the node warns, and keeps its log for the archiver only as far as `wal-growth-percentage` allows.
+    public static let warningThreshold = Interval.seconds(15)
+    /// A working archive lags by less.
+    public static let usualMax = Interval.seconds(2)
+
     /// At the limit, the newest period grows. That overstates the lag only while the archive catches up.
     static let periodsMax = 32
 

@@ -30,6 +30,8 @@ public struct HostFacts: Sendable {
     /// Bytes that the files in the data directory take; and the part of it in snapshots and the value store.
     public var diskUsedBytes = 0
     public var diskDataBytes = 0
+    /// The value store's part of `diskDataBytes`.
+    public var diskStoreBytes = 0
     /// Bytes of the file system that were neither free nor in the data directory, when that was last measured.
     public var diskOtherBytes = 0
     /// Whether somebody has deleted the WAL's open file since the start.

@@ -91,7 +91,10 @@ public struct LargeCommands {
         commands[position].confirm(upTo: Int(clamping: offset), now: now)
         guard commands[position].progressAt == now else { return }
         // Waiting commands do not time out while the queue advances.
-        for waiting in indices.dropFirst(Self.activeMax) { commands[waiting].progressAt = now }
+        for waiting in indices.dropFirst(position + 1)
+        where waiting >= Self.activeMax || commands[waiting].sent == commands[waiting].applied {
+            commands[waiting].progressAt = now
+        }
     }
 
     /// Treats all fragments as applied, because the group is gone.
