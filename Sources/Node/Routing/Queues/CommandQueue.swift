@@ -180,7 +180,9 @@ public struct CommandQueue: ~Copyable {
     ///
     /// A command that is still pending afterwards is probably slow rather than lost, so the timeout grows each time.
     mutating func restartIfStuck(_ backoff: Backoff, now: Instant) -> Bool {
-        guard hasSent, progressAt + backoff.first < now else { return false }
+        // A command from another queue may be old when it is first sent.
+        if !hasSent { progressAt = now }
+        guard progressAt + backoff.first < now else { return false }
         if resentFor != replied.floor {
             resentFor = replied.floor
             resends = 0
