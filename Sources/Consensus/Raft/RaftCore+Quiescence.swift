@@ -10,6 +10,22 @@ public import Bytes
 // Safety does not depend on any of this: a timer may always be late.
 
 extension RaftCore {
+    /// Whether another `endTurn` would do nothing until a message arrives, a write becomes durable or a timer expires.
+    public var isIdle: Bool {
+        guard role == .leader else { return true }
+        guard transfer == nil, change == nil, staging.isEmpty else { return false }
+        for position in progress.indices where progress[position].linkUp {
+            let hasSentAll =
+                switch progress[position].state {
+                case .probe: progress[position].probeSent
+                case .replicate: progress[position].next > log.lastIndex
+                case .snapshot: false
+                }
+            if !hasSentAll || progress[position].heartbeatWanted { return false }
+        }
+        return true
+    }
+
     /// Whether this replica needs no `tick` and no `endTurn` until something else calls it, or a peer's `PeerHealth`
     /// changes. Ask right after `endTurn`.
     public func mayQuiesce(now: Instant, liveness: PairLiveness) -> Bool {

@@ -47,8 +47,8 @@ extension RaftCore {
         return now < end
     }
 
-    /// At the end of a turn, looks up the lease end again if the known one will expire soon.
-    mutating func refreshLease(now: Instant, liveness: PairLiveness) {
+    /// Looks up the lease end again if the known one will expire soon. That only makes `holdsLease` cheaper.
+    public mutating func refreshLease(now: Instant, liveness: PairLiveness) {
         let soon = Interval(nanoseconds: configuration.electionTimeout.nanoseconds / 2)
         guard now + soon >= knownLeaseEnd, let end = leaseEnd(liveness: liveness) else { return }
         knownLeaseEnd = max(knownLeaseEnd, end)

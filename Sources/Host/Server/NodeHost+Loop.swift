@@ -22,7 +22,7 @@ extension NodeHost {
             guard exitReason == nil, logLink.policy.isOpen(now: bootInstant()) else { continue }
             endTurn(maySyncInline: true)
             turn.pollBeforeMoreWork()
-            if logLink.syncHeldBatch(coveredBy: standby) { threadTimeBefore = threadTime() }
+            if logLink.syncHeldBatch(coveredBy: standby) { cpuClock = LoopCPUClock() }
         }
     }
 
@@ -31,7 +31,7 @@ extension NodeHost {
         // If this fails, instructions alone end the slices of scripts.
         _ = skein_preemption_start()
         defer { skein_preemption_stop() }
-        threadTimeBefore = threadTime()
+        cpuClock = LoopCPUClock()
         while exitReason == nil {
             loop.runOnce()
             guard exitReason == nil, !turn.hasMoreWork, isWantedBack() else { continue }

@@ -14,28 +14,35 @@ internal import UV
 extension NodeHost {
     /// - Parameter maySyncInline: the caller calls `LogLink.syncHeldBatch` next.
     func endTurn(maySyncInline: Bool = false) {
-        let now = SystemClock.reading()
+        var now = SystemClock.reading()
         loop.resumeReads()
         liveness.stampLoop(now: now.boot)
         // Do the rest of the last turn's work here, where reads may still be served.
-        if engine.hasMoreWork || now.boot >= engine.nextDeadline { engine.tick(now: now) }
-        // Read the clock again: the leases that this turn's reads relied on must still hold after
-        // the last of them.
-        engine.endTurn(now: SystemClock.reading())
-        tellLines()
+        if engine.hasMoreWork || now.boot >= engine.nextDeadline {
+            engine.tick(now: now)
+            // The leases that those reads relied on must still hold after the last of them.
+            now = SystemClock.reading()
+        }
+        engine.endTurn(now: now)
+        let isRoutine = engine.outbox.isRoutine
+        if !isRoutine { tellLines() }
         logLink.policy.noteTurn(
             hasOutput: !engine.outbox.sessionsToFlush.isEmpty, hasMoreWork: engine.hasMoreWork,
             now: now.boot)
         if let batch = engine.outbox.batch.take() {
             logLink.write(batch, mayHold: maySyncInline, now: now.boot)
         }
-        carryOut()
+        if isRoutine {
+            flushLinks()
+            flushSessions()
+            clients.endTurn()
+        } else {
+            carryOut()
+        }
         // Flushing may create work: output fell below a limit, or a session can continue.
         let isWorkLeft = engine.hasMoreWork || !engine.outbox.sessionsToClose.isEmpty
         let end = bootInstant()
-        let used = threadTime()
-        engine.turnEnded(at: end, used: used - threadTimeBefore)
-        threadTimeBefore = used
+        engine.turnEnded(at: end, used: cpuClock.takeUsed(now: end))
         turn.sleep(until: engine.nextDeadline, now: end, hasMoreWork: isWorkLeft)
     }
 
@@ -48,7 +55,9 @@ extension NodeHost {
         carryOutSnapshots()
         carryOutLinks()
         if let pause = engine.outbox.sleep.take() { SystemClock.sleep(pause) }
-        carryOutSessions()
+        flushSessions()
+        changeSessions()
+        clients.endTurn()
         if !engine.outbox.hostRequests.isEmpty {
             for (session, request) in exchange(&engine.outbox.hostRequests, with: []) {
                 if let reply = serve(request, for: session) {
@@ -99,21 +108,25 @@ extension NodeHost {
             recordJoinIfDue()
         }
         for dial in exchange(&engine.outbox.dials, with: []) { links.dial(dial) }
-        swap(&engine.outbox.linksToFlush, &spare.links)
-        for link in spare.links { links.flush(link) }
-        spare.links.removeAll(keepingCapacity: true)
+        flushLinks()
         swap(&engine.outbox.linksToClose, &spare.links)
         for link in spare.links { links.close(link) }
         spare.links.removeAll(keepingCapacity: true)
     }
 
     /// Swap the lists instead of copying them, because carrying one out may add to the next turn's.
-    private func carryOutSessions() {
+    private func flushLinks() {
+        guard !engine.outbox.linksToFlush.isEmpty else { return }
+        swap(&engine.outbox.linksToFlush, &spare.links)
+        for link in spare.links { links.flush(link) }
+        spare.links.removeAll(keepingCapacity: true)
+    }
+
+    private func flushSessions() {
+        guard !engine.outbox.sessionsToFlush.isEmpty else { return }
         swap(&engine.outbox.sessionsToFlush, &spare.sessions)
         for session in spare.sessions { clients.flush(session) }
         spare.sessions.removeAll(keepingCapacity: true)
-        if engine.outbox.changesSessions { changeSessions() }
-        clients.endTurn()
     }
 
     private func changeSessions() {
@@ -138,10 +151,18 @@ extension NodeHost {
     }
 }
 
-extension Outbox {
-    /// Whether a session must be paused, resumed or ended. Most turns only flush.
-    fileprivate var changesSessions: Bool {
-        !sessionsToPause.isEmpty || !sessionsToResume.isEmpty || !sessionsToDrop.isEmpty
-            || !sessionsToClose.isEmpty
+/// Measures the CPU time of the loop's thread. That takes a system call, so it is done at most once in `resolution`.
+struct LoopCPUClock {
+    private static let resolution = Interval.milliseconds(1)
+
+    private var used = threadTime()
+    private var readAt = bootInstant()
+
+    /// An upper bound of the CPU time since the last call, too high by less than `resolution`.
+    mutating func takeUsed(now: Instant) -> Interval {
+        guard now - readAt >= Self.resolution else { return now - readAt }
+        let before = exchange(&used, with: threadTime())
+        readAt = now
+        return used - before
     }
 }

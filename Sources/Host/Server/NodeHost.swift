@@ -62,8 +62,7 @@ public final class NodeHost {
 
     let turn: TurnTimers
     var spare = SpareLists()
-    /// The loop thread's processor time at the end of the previous turn.
-    var threadTimeBefore = Interval(nanoseconds: 0)
+    var cpuClock = LoopCPUClock()
     private var signals: [SignalWatcher] = []
     private var signalsReceived = 0
     private var lines = LineBudget()

@@ -50,14 +50,14 @@ extension Engine {
     /// The host read `count` bytes into `inputTail`.
     public mutating func received(_ count: Int, from session: SessionID, now: ClockReading) {
         guard let index = clients.commitInput(count, from: session) else { return }
-        begin(now)
+        beginFrequent(now)
         accept(count, index)
     }
 
     /// Copies in bytes that a client sent.
     public mutating func receive(_ bytes: Span<UInt8>, from session: SessionID, now: ClockReading) {
         guard let index = clients.appendInput(bytes, from: session) else { return }
-        begin(now)
+        beginFrequent(now)
         accept(bytes.count, index)
     }
 
@@ -72,7 +72,7 @@ extension Engine {
     /// The client closed its side of the connection. The engine executes what it sent and replies, then tells the host
     /// to close the session.
     public mutating func inputEnded(_ session: SessionID, now: ClockReading) {
-        begin(now)
+        beginFrequent(now)
         clients.inputEnded(session, &router, &context)
     }
 

@@ -232,6 +232,42 @@ extension Engine {
     /// Why this node takes no part in the cluster; nil if it does.
     public var muteReason: String? { context.cluster.muteReason }
 
+    /// Runs the phases that the last turn has skipped, and stops the process if one of them had work. Call it directly after `endTurn`.
+    ///
+    /// They see the time of the last full turn, because periodic work may wait for the next one. Nothing is checked while the engine
+    /// knows of remaining work.
+    public mutating func checkSkippedPhases() {
+        guard !context.needsFullTurn, !context.hasMoreWork, nextDeadline > context.now.boot,
+            groups.replicas.due.isEmpty, router.routes.due.isEmpty, !groups.memoryDrift.isExcessive
+        else { return }
+        let (now, scheduled, limits) = (context.now, (deadlines, nextDeadline), context.capacity)
+        let drift = groups.memoryDrift
+        let output = exchange(&outbox, with: Outbox())
+        context.now = lastFullTurn
+        runPhases(isFull: true)
+        context.now = now
+        flush()
+        schedule(isFull: true)
+        // Returning memory to the system may wait.
+        outbox.releasesMemory = false
+        let findings: [(String, Bool)] = [
+            ("writes to the WAL", outbox.batch != nil),
+            ("has other work for the host", !outbox.hasOnlyRoutineWork),
+            ("sends to a peer", !outbox.linksToFlush.isEmpty),
+            ("replies to a client", !outbox.sessionsToFlush.isEmpty),
+            ("logs \(outbox.lines.map(\.text))", !outbox.lines.isEmpty),
+            ("leaves more work", context.needsFullTurn),
+            ("changes what is refused", context.capacity.refusal != limits.refusal),
+            // Expiry times are rounded to milliseconds.
+            ("finds an earlier timer", nextDeadline < scheduled.1 - .milliseconds(1)),
+        ]
+        let work = findings.filter(\.1).map(\.0)
+        invariant(work.isEmpty, "a skipped phase \(work.joined(separator: ", and "))")
+        outbox = output
+        (deadlines, nextDeadline) = scheduled
+        (context.capacity, groups.memoryDrift) = (limits, drift)
+    }
+
     /// Checks the invariants of all data structures, and stops the process if one is broken.
     ///
     /// - Parameters:

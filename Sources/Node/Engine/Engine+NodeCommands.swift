@@ -16,6 +16,7 @@ extension Engine {
     /// Executes the request at which the session has stopped. Returns true if the session can continue at once.
     mutating func executeNodeCommand(_ index: Int) -> Bool {
         let command = clients.beginCommand(index)
+        if case .everyGroup = command.spec.scope { context.needsFullTurn = true }
         if awaitsCut(index, command.spec) { return false }
         var step: NodeCommandStep? =
             switch command.spec.scope {
@@ -39,6 +40,11 @@ extension Engine {
     private mutating func executeOnNode(
         _ index: Int, _ command: NodeCommand, _ request: NodeRequest, _ spec: CommandSpec
     ) -> NodeCommandStep? {
+        switch command {
+        // These are frequent, and affect only the session and the routes.
+        case .echo, .time, .select, .multi, .exec, .discard, .unwatch, .once, .publish: break
+        default: context.needsFullTurn = true
+        }
         switch command {
         case .ping: invariantFailed("PING is served in place")
         case .echo:

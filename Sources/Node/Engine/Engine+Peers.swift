@@ -15,20 +15,20 @@ internal import Settings
 extension Engine {
     /// A connection to or from a peer was opened.
     public mutating func linkOpened(_ link: LinkID, dialed: NodeID?, now: ClockReading) {
-        context.now = now
+        (context.now, context.needsFullTurn) = (now, true)
         membership.linkOpened(link, dialed: dialed, &peers, context)
     }
 
     /// A connection to a peer was closed, or could not be opened.
     public mutating func linkClosed(_ link: LinkID, dialed: NodeID?, now: ClockReading) {
-        context.now = now
+        (context.now, context.needsFullTurn) = (now, true)
         membership.linkClosed(link, dialed: dialed, &peers, &context)
-        followMembership()
+        handleEvents()
     }
 
     /// Takes bytes that a peer sent. Closes the link if they violate the protocol.
     public mutating func receive(_ bytes: Span<UInt8>, link: LinkID, now: ClockReading) {
-        begin(now)
+        beginFrequent(now)
         groups.applyAllowance.noteInput(bytes.count)
         if let index = peers.links.index(of: link), !peers.links[index].isClosing {
             receiveFrames(bytes, over: index)
@@ -97,6 +97,8 @@ extension Engine {
     }
 
     private mutating func dispatch(_ frame: PeerFrame, over index: Int) throws(DecodeError) {
+        if !frame.kind.isFrequent { context.needsFullTurn = true }
+        defer { handleEvents() }
         switch frame.kind {
         case .hello:
             try membership.receive(try Hello(decoding: frame.body), over: index, &peers, &context)
@@ -111,7 +113,7 @@ extension Engine {
             guard try peers.sender(over: index, &context) != nil else { return }
             var run = try peers.beginExpanding(frame, over: index)
             try dispatch(expanded: run.readable, over: index)
-            return peers.endExpanding(run.take())
+            peers.endExpanding(run.take())
         case .published, .listening:
             guard let peer = try peers.sender(over: index, &context) else { return }
             try clients.receive(frame.kind, frame.body, from: peer, &peers, context)
@@ -136,7 +138,6 @@ extension Engine {
                 // See `currentMap`.
                 clients.wakeBlocked()
             }
-            return
         case .cut:
             guard let peer = try peers.sender(over: index, &context) else { return }
             cuts.inbox.append((peer, try CutMessage(decoding: frame.body)))
@@ -148,9 +149,8 @@ extension Engine {
             membership.note(reports)
         default:
             guard let peer = try peers.sender(over: index, &context) else { return }
-            return try dispatch(aboutGroup: frame, from: peer, over: peers.links[index].id)
+            try dispatch(aboutGroup: frame, from: peer, over: peers.links[index].id)
         }
-        followMembership()
     }
 
     private mutating func dispatch(
@@ -190,7 +190,6 @@ extension Engine {
             }
         default:
             try groups.receive(frame.kind, frame.body, of: group, from: peer, &peers, &context)
-            handleGroupEvents()
         }
     }
 
@@ -255,6 +254,7 @@ extension Engine {
     ///
     /// - Parameter problem: why it failed; nil if it succeeded and the change is durable.
     public mutating func expansionPrepared(problem: String?) {
+        context.needsFullTurn = true
         membership.firstExpansion = problem.map { .failed($0) } ?? .notAsked
         guard problem == nil else { return }
         context.configuration.join = true
@@ -262,5 +262,16 @@ extension Engine {
             .notice,
             "configuration-changed file=\(context.diagnostics.host.configurationFile) added=\"join yes\""
         )
+    }
+}
+
+extension PeerFrameKind {
+    /// Whether commands cause this frame: see `Engine.beginFrequent`.
+    fileprivate var isFrequent: Bool {
+        switch self {
+        case .raft, .forward, .reply, .waiterNews, .waiterReply, .published, .compressed: true
+        case .forwardRead, .partnerRead, .nearRead, .readReply, .readIndex, .readIndexReply: true
+        default: false
+        }
     }
 }

@@ -48,6 +48,8 @@ public struct Engine: ~Copyable {
     public var outbox = Outbox()
     /// The latest time at which the host must call `tick`.
     public internal(set) var nextDeadline: Instant
+    var deadlines = TurnDeadlines()
+    var lastFullTurn: ClockReading
     var shutdown = Shutdown()
     /// Scratch buffers: empty between calls, but they keep their capacity.
     var spareReady: [SessionID] = []
@@ -93,17 +95,18 @@ public struct Engine: ~Copyable {
         self.admin = admin
         self.context = context
         nextDeadline = now.boot
+        lastFullTurn = now
         start(beginning.history, wasCut: wasCut, lacksWritten: lacksWritten)
     }
 
     private mutating func start(_ history: NodeHistory, wasCut: Bool, lacksWritten: Bool) {
         membership.start(history, lacksWritten: lacksWritten, &peers, &context)
-        followMembership()
+        handleEvents()
         clients.configurationChanged(&context)
         groups.start(history, wasCut: wasCut, &context)
         guard !context.cluster.isExpelled else { return }
         if membership.state != .empty { groups.startSystemGroup(.restart, &peers, &context) }
-        handleGroupEvents()
+        handleEvents()
         arrangeGroups()
         groups.beginReplays(&context)
         context.isLoading = groups.snapshots.isLoading
@@ -122,8 +125,15 @@ public struct Engine: ~Copyable {
     /// The configuration, including changes by CONFIG SET.
     public var configuration: Configuration { context.configuration }
 
-    /// Takes the clock reading of a new event, which may be the first of its turn.
+    /// Takes the clock reading of a new event, which may be the first of its turn. That turn will be a full one.
     mutating func begin(_ reading: ClockReading) {
+        context.needsFullTurn = true
+        beginFrequent(reading)
+    }
+
+    /// Like `begin`, for the events that commands cause. They affect only sessions, links and the groups that they touch, or else set
+    /// `needsFullTurn` themselves.
+    mutating func beginFrequent(_ reading: ClockReading) {
         advance(to: reading)
         context.diagnostics.begin(at: reading.boot)
     }
@@ -143,10 +153,10 @@ public struct Engine: ~Copyable {
     /// With `always` the two are equal.
     public mutating func logDurable(written: UInt64, synced: UInt64, now: ClockReading) {
         invariant(synced <= written, "synced before it was written")
-        begin(now)
+        beginFrequent(now)
         context.diagnostics.commandLog.walWritesEnded(upTo: written, now: now)
         membership.logDurable(upTo: written, &peers, &context)
-        followMembership()
+        handleEvents()
         groups.logDurable(written: written, synced: synced, context)
         settle()
     }
@@ -161,7 +171,7 @@ public struct Engine: ~Copyable {
     /// The log's disk is low on space, or has recovered. While space is low, this node, as leader, refuses commands
     /// that add data. A leader whose log is stuck still transfers leadership if it can.
     public mutating func logSpaceChanged(to space: LogSpace, now: ClockReading) {
-        context.now = now
+        (context.now, context.needsFullTurn) = (now, true)
         if context.capacity.changed(to: space, now: now.boot) { diskSpaceChanged() }
         settle()
     }
@@ -201,7 +211,7 @@ public struct Engine: ~Copyable {
 
     /// Updates the facts that only the host knows. The host calls this about once a second.
     public mutating func update(_ facts: HostFacts, now: ClockReading) {
-        context.now = now
+        (context.now, context.needsFullTurn) = (now, true)
         context.diagnostics.update(facts, now: now.boot)
         membership.noteProcessMemory(facts.memoryBytes, &peers, &context)
         noteDiskSize(facts)
@@ -243,7 +253,7 @@ public struct Engine: ~Copyable {
     /// Asks the node to stop. It first transfers its leaderships and finishes the writes in flight, which takes at most a second.
     public mutating func shutdown(now: ClockReading) {
         guard !context.isShuttingDown else { return }
-        context.now = now
+        (context.now, context.needsFullTurn) = (now, true)
         context.isShuttingDown = true
         context.hasMoreWork = true
         self.shutdown.begin(now: now.boot, slack: context.liveness.slack)

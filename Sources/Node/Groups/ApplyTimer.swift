@@ -52,7 +52,7 @@ public struct ApplyTimer {
             }
             excess = Interval(nanoseconds: 0)
         }
-        groups.removeAll(keepingCapacity: true)
+        groups.clear()
     }
 }
 

@@ -42,13 +42,20 @@ extension Groups {
                 bytes: replicas[group].applier.loggedBytes - logged,
                 mayBeSlow: replicas[group].state.context.writeWork != work,
                 in: group, now: context.now.boot)
+            memoryDrift.add(changedBytes: replicas[group].takeMemoryChange())
+            if group == .system || replicas[group].state.context.keyspace.hasGarbage {
+                context.needsFullTurn = true
+            }
         }
         if replicas[group].isReader { replicas[group].updateReaderPhase() }
         if let splitChild = replicas[group].takeSplitChild() {
             settle(splitChild, of: group, &peers, &context)
         }
         noteRetirement(of: group, &peers, &context)
-        if replicas[group].takeMark() { snapshots.freeze(group, &replicas, &peers, &context) }
+        if replicas[group].takeMark() {
+            snapshots.freeze(group, &replicas, &peers, &context)
+            context.needsFullTurn = true
+        }
         if group == .system { context.cluster.ahead = replicas[group].state.context.keyspace.ahead }
         if hasApplied,
             replicas[group].isLeader && isSplitStepDue(group) || isMergeStepDue(group, context)
@@ -113,11 +120,14 @@ extension Groups {
 
     // MARK: The end of a turn
 
-    /// Call once per turn, before calling `endTurn(of:)` for the active groups.
-    public mutating func beginEndOfTurn() {
+    /// Marks all replicas that are not quiescent as due, for a full turn.
+    public mutating func touchActive() {
         for group in snapshots.groups.active { replicas.wake(group) }
-        scriptScheduler.beginTurn()
+        replicas.touchActive()
     }
+
+    /// Call once per turn, before calling `endTurn(of:)` for the groups that are due.
+    public mutating func beginEndOfTurn() { scriptScheduler.beginTurn() }
 
     /// Proposes the group's batched commands, and moves its records into the WAL and its messages into the links.
     ///
@@ -267,7 +277,7 @@ extension Groups {
 
     // MARK: Memory
 
-    /// With tiering, moves values to disk while the keys take too much memory. Call once per turn, before `keyBytes`.
+    /// With tiering, moves values to disk while the keys take too much memory. Call it in every full turn.
     public mutating func spill(_ context: inout NodeContext) {
         guard let tier = context.tier else { return }
         let (garbage, images, _) = transientBytes
@@ -287,16 +297,13 @@ extension Groups {
     }
 
     /// Frees a slice of the garbage left by FLUSHALL, UNLINK and similar commands, then runs a defragmentation step.
-    ///
-    /// - Parameter before: the keys' memory usage in bytes, as measured earlier in this turn.
-    private mutating func reclaim(keyBytes before: Int, _ context: inout NodeContext) {
-        var (hasGarbage, hasFreed) = (false, false)
+    private mutating func reclaim(_ context: inout NodeContext) {
+        var hasGarbage = false
         for group in replicas.active where replicas[group].state.context.keyspace.hasPendingCleanup
         {
-            hasFreed = true
             if replicas[group].reclaim(budget: EngineLimits.reclaimPerTurn) { hasGarbage = true }
         }
-        let keyBytes = hasFreed ? self.keyBytes() : before
+        let keyBytes = keyBytes()
         freedMemory.note(
             usedBytes: keyBytes + context.scriptMemory.usedBytes, hasGarbage: hasGarbage)
         defragmenter.defragment(keyBytes: keyBytes, &freedMemory, &replicas, &context)
@@ -320,14 +327,11 @@ extension Groups {
         return true
     }
 
-    /// Call once per turn, after `endTurn(of:)`. Frees a slice of garbage, and writes a slice of a snapshot.
-    ///
-    /// - Parameter keyBytes: the result of `keyBytes()` from earlier in this turn.
-    public mutating func endTurn(keyBytes: Int, _ peers: inout Peers, _ context: inout NodeContext)
-    {
+    /// Frees a slice of garbage, and writes a slice of a snapshot. Call it in each full turn, after `endTurn(of:)`.
+    public mutating func doBackgroundWork(_ peers: inout Peers, _ context: inout NodeContext) {
         quiescence.isQuiescenceDue = false
         quiescence.summarizeQuiescent(replicas)
-        reclaim(keyBytes: keyBytes, &context)
+        reclaim(&context)
         snapshots.proceedSnapshots(&replicas, &wal, &peers, &context)
         snapshots.limitImages(&replicas, &peers, &context)
         if context.liveness.isLoading != snapshots.isUnfitToLead {
@@ -358,8 +362,15 @@ extension Groups {
         snapshots.takeCommands(into: &outbox)
         context.tier?.takeCommands(into: &outbox.storeCommands, now: context.now.boot)
         outbox.releasesMemory = freedMemory.takeDue()
-        for group in replicas.active where replicas[group].proposer.timeline.hasReplies {
-            replicas[group].proposer.timeline.flushed(now: context.now.boot)
+        for group in replicas.due where replicas[group].proposer.timeline.hasReplies {
+            replicas[unmarked: group].proposer.timeline.flushed(now: context.now.boot)
+        }
+    }
+
+    /// Call it when the host has sent the replies of the last `flush`.
+    public mutating func noteRepliesSent(now: Instant) {
+        for at in replicas.visited.indices {
+            replicas[unmarked: replicas.visited[at]].proposer.timeline.sent(now: now)
         }
     }
 
@@ -368,28 +379,42 @@ extension Groups {
         if freedMemory.hasGarbage || snapshots.hasWork || defragmenter.hasWork || spiller.hasWork {
             return true
         }
-        for group in replicas.active where replicas[group].hasWork { return true }
+        for group in replicas.due where replicas[group].hasWork { return true }
         return false
     }
 
-    /// When the next timer of the replicas, the WAL or the periodic checks expires.
-    public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
-        var deadline = min(wal.idleMarkAt ?? .distantFuture, pressure.reportAt)
-        if let tier = context.tier { deadline = min(deadline, tier.deadline) }
-        let moment = context.moment
-        for group in replicas.active {
-            // A group that just woke has a stale deadline, which would look as if the process had been suspended.
-            deadline = min(deadline, max(context.now.boot, replicas[group].core.nextDeadline))
-            if wal.isWriting, replicas[group].isLeader, replicas[group].proposer.pendingBytes > 0 {
-                deadline = min(deadline, wal.batchingDeadline)
-            }
-            if let wait = replicas[group].timeToExpiry(at: moment) {
-                deadline = min(deadline, context.now.boot + .milliseconds(min(wait, 60_000)))
-            }
+    /// Whether something is in progress that only full turns continue, and that must follow the progress of the replicas.
+    public var needsFullTurns: Bool {
+        !groupsUnderRepair.isEmpty || mayDropReplicas || defragmenter.isRunning
+            || snapshots.needsFullTurns(replicas)
+    }
+
+    /// Adds the timers of the due replicas, the WAL and the periodic checks, and marks the replicas as idle that have no work left.
+    public mutating func schedule(
+        _ deadlines: inout TurnDeadlines, _ context: borrowing NodeContext
+    ) {
+        deadlines.add(min(wal.idleMarkAt ?? .distantFuture, pressure.reportAt))
+        if let tier = context.tier { deadlines.add(tier.deadline) }
+        if replicas.contains(.system), context.cluster.hasMap {
+            deadlines.add(min(snapshots.checkAt, measureAt))
+            deadlines.add(max(context.now.boot, quiescence.checkAt))
         }
-        guard replicas.contains(.system), context.map != nil else { return deadline }
-        return min(
-            deadline, snapshots.checkAt, measureAt, max(context.now.boot, quiescence.checkAt))
+        for at in replicas.due.indices.reversed() {
+            let group = replicas.due[at]
+            let isIdle = !replicas.isTouched(group) && replicas[group].isIdle
+            deadlines.add(nextDeadline(of: group, context), isStored: isIdle)
+            if isIdle { replicas.markIdle(group) }
+        }
+    }
+
+    private func nextDeadline(of group: GroupID, _ context: borrowing NodeContext) -> Instant {
+        // A group that just woke has a stale deadline, which would look as if the process had been suspended.
+        var deadline = max(context.now.boot, replicas[group].core.nextDeadline)
+        if wal.isWriting, replicas[group].isLeader, replicas[group].proposer.pendingBytes > 0 {
+            deadline = min(deadline, wal.batchingDeadline)
+        }
+        guard let wait = replicas[group].timeToExpiry(at: context.moment) else { return deadline }
+        return min(deadline, context.now.boot + .milliseconds(min(wait, 60_000)))
     }
 }
 

@@ -68,6 +68,7 @@ public struct Groups: ~Copyable {
     var decoder = ArgumentDecoder()
     var scratch = ByteBuffer()
     var pressure = MemoryPressure()
+    public var memoryDrift = MemoryDrift()
     public internal(set) var spiller = Spiller()
     private let addressOnly = AddressOnly()
 

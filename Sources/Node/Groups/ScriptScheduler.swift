@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Raft
 internal import Replication
 
@@ -17,7 +18,7 @@ struct ScriptScheduler {
 
     mutating func beginTurn() {
         instructions = Self.slice * Self.slicesPerTurn
-        if !isRoundOpen { served.removeAll(keepingCapacity: true) }
+        if !isRoundOpen { served.clear() }
         isRoundOpen = false
     }
 

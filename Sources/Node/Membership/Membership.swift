@@ -186,7 +186,7 @@ public struct Membership: ~Copyable {
         }
     }
 
-    /// End-of-turn work. Runs before `Groups` ends its turn.
+    /// Call it in each full turn, before `Groups` ends its turn.
     public mutating func endTurn(
         _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
@@ -209,20 +209,18 @@ public struct Membership: ~Copyable {
         arrangeLeaders(&control, peers, &context)
     }
 
-    public func nextDeadline(
+    /// When leaderships are next considered for a transfer.
+    public func leadersDeadline(
         _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
     ) -> Instant {
-        var deadline = Instant.distantFuture
-        if prefersPeer(replicas, peers, context) || leadsTooMany && !peers.isEmpty
-            || !leaderReturns.isEmpty
-        {
-            deadline = peers.watchAt
-        }
-        if replicas.contains(.system), state == .bound {
-            deadline = min(deadline, clusterClock.checkAt)
-        }
-        return deadline
+        prefersPeer(replicas, peers, context) || leadsTooMany && !peers.isEmpty
+            || !leaderReturns.isEmpty ? peers.watchAt : .distantFuture
+    }
+
+    /// When the cluster clock is next compared with those of the peers.
+    public func clockDeadline(_ replicas: borrowing LocalReplicas) -> Instant {
+        replicas.contains(.system) && state == .bound ? clusterClock.checkAt : .distantFuture
     }
 
     /// Tells the host which nodes to dial for SKEIN.MEET.

@@ -61,6 +61,8 @@ public struct ClusterView {
     public let versions: ClosedRange<UInt32>
     /// The newest map that this node has seen; nil before genesis.
     public private(set) var map: ClusterMap?
+    /// Unlike a comparison with nil, this does not copy the map.
+    public private(set) var hasMap = false
     /// Each group's last slot plus one: see `CommandPayload`.
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
     /// In a cluster with read replicas, the nodes that vote in no data group.
@@ -97,7 +99,7 @@ public struct ClusterView {
 
     public mutating func adopt(_ next: ClusterMap?) {
         guard let next, next != map else { return }
-        map = next
+        (map, hasMap) = (next, true)
         slotsEnds = Dictionary(
             uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
         announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }

@@ -2,6 +2,8 @@ public import Bytes
 
 /// All limits of the engine, each with its reason and what happens when it is reached.
 public enum EngineLimits {
+    /// The longest time for which turns skip the parts that seem to have no work.
+    public static let fullTurnInterval = Interval.milliseconds(100)
     /// Bytes of commands in one entry that peers must accept. With the headers of the record and
     /// the payload, the entry stays under the 60 KiB of a record and so fits into one frame.
     public static let batchBytesMax = 48 * 1024

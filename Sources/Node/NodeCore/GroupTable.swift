@@ -7,18 +7,22 @@ public import Raft
 /// Each value has an allocation of its own: it stays in place while others come and go, and the compiler need
 /// not look into it to check an access to another part of the node.
 ///
-/// A value can be quiesced, and any mutating access wakes it. So no caller can forget to wake it: see `Quiescence`.
+/// The table also tracks which groups a turn must look at. Any mutating access marks a group as touched, so no caller can forget to.
 @safe
 public struct GroupTable<Value: ~Copyable>: ~Copyable {
-    @usableFromInline enum Activity { case quiescent, settled, touched }
-
     /// Indexed by `GroupID.raw`.
     @usableFromInline var places: [UnsafeMutablePointer<Value>?]
-    @usableFromInline var activities: [Activity] = []
+    @usableFromInline var marks = GroupMarks()
     public private(set) var ids = GroupIDs()
-    public private(set) var active = GroupIDs()
+
+    /// The groups that are not quiescent.
+    @inlinable public var active: GroupIDs { marks.active }
+    /// The groups that the end of the turn must look at.
+    @inlinable public var due: GroupIDs { marks.due }
+    /// The groups that were accessed through `subscript(unmarked:)` since `forgetVisited`.
+    @inlinable public var visited: [GroupID] { marks.visited }
     /// Incremented whenever a value quiesces or wakes.
-    public private(set) var quiescenceVersion = 0
+    @inlinable public var quiescenceVersion: Int { marks.quiescenceVersion }
 
     public init() {
         unsafe places = []
@@ -48,10 +52,8 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         invariant(!contains(group), "\(group) is there already")
         invariant(group.raw < Self.idsMax, "\(group) is no group that a map can name")
         let number = Int(group.raw)
-        while unsafe places.count <= number {
-            unsafe places.append(nil)
-            activities.append(.quiescent)
-        }
+        while unsafe places.count <= number { unsafe places.append(nil) }
+        marks.add(group)
         let place = UnsafeMutablePointer<Value>.allocate(capacity: 1)
         unsafe place.initialize(to: value)
         unsafe places[number] = place
@@ -64,7 +66,7 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         guard contains(group), let place = unsafe places[Int(group.raw)] else {
             invariantFailed("\(group) is not there")
         }
-        quiesce(group)
+        marks.remove(group)
         unsafe places[Int(group.raw)] = nil
         ids.remove(group)
         defer { unsafe place.deallocate() }
@@ -72,41 +74,33 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
     }
 
     @inlinable
-    public func isActive(_ group: GroupID) -> Bool {
-        let number = Int(group.raw)
-        return number < activities.count && activities[number] != .quiescent
-    }
+    public func isActive(_ group: GroupID) -> Bool { marks[group] != .quiescent }
+
+    @inlinable
+    public func isDue(_ group: GroupID) -> Bool { marks[group] == .due || isTouched(group) }
 
     /// Whether there was a mutating access since `markSettled`.
     @inlinable
-    public func isTouched(_ group: GroupID) -> Bool {
-        let number = Int(group.raw)
-        return number < activities.count && activities[number] == .touched
-    }
+    public func isTouched(_ group: GroupID) -> Bool { marks[group] == .touched }
 
     @inlinable
-    public mutating func markSettled(_ group: GroupID) {
-        if isTouched(group) { activities[Int(group.raw)] = .settled }
-    }
+    public mutating func markSettled(_ group: GroupID) { marks.markSettled(group) }
 
-    public mutating func quiesce(_ group: GroupID) {
-        activities[Int(group.raw)] = .quiescent
-        active.remove(group)
-        quiescenceVersion += 1
-    }
+    /// Removes a settled group from `due`.
+    @inlinable
+    public mutating func markIdle(_ group: GroupID) { marks.markIdle(group) }
+
+    /// Marks all active groups as touched.
+    @inlinable
+    public mutating func touchActive() { marks.touchActive() }
+
+    @inlinable
+    public mutating func quiesce(_ group: GroupID) { marks.quiesce(group) }
 
     /// Marks a group as active and touched. Does nothing if the group is not in the table.
     @inlinable
     public mutating func wake(_ group: GroupID) {
-        guard contains(group) else { return }
-        if !isActive(group) { activate(group) }
-        activities[Int(group.raw)] = .touched
-    }
-
-    @usableFromInline
-    mutating func activate(_ group: GroupID) {
-        active.insert(group)
-        quiescenceVersion += 1
+        if contains(group), !isTouched(group) { marks.touch(group) }
     }
 
     /// Space for a thousand splits of every slot.
@@ -119,6 +113,20 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         unsafeMutableAddress { unsafe activePlace(of: group) }
     }
 
+    /// A group's value, for a change that causes no work and moves no timer. The group is only listed in `visited`.
+    @inlinable
+    public subscript(unmarked group: GroupID) -> Value {
+        unsafeAddress { unsafe UnsafePointer(place(of: group)) }
+        unsafeMutableAddress {
+            let place = unsafe place(of: group)
+            marks.visit(group)
+            return unsafe place
+        }
+    }
+
+    @inlinable
+    public mutating func forgetVisited() { marks.forgetVisited() }
+
     /// - Parameter others: the ids of another table, which must equal this table's.
     @inlinable
     public func checkInvariants(sameAs others: GroupIDs) {
@@ -126,9 +134,7 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         var count = 0
         for number in unsafe places.indices where unsafe places[number] != nil { count += 1 }
         invariant(count == ids.count, "\(count) values for \(ids.count) groups")
-        var activeCount = 0
-        for group in ids where isActive(group) { activeCount += 1 }
-        invariant(activeCount == active.count, "a group is active, and not listed")
+        marks.checkInvariants(ids)
         var last: GroupID?
         for group in ids {
             invariant(contains(group), "\(group) has no value")
@@ -148,8 +154,9 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
 
     @inlinable
     mutating func activePlace(of group: GroupID) -> UnsafeMutablePointer<Value> {
-        if !isTouched(group) { wake(group) }
-        return unsafe place(of: group)
+        let place = unsafe place(of: group)
+        if !isTouched(group) { marks.touch(group) }
+        return unsafe place
     }
 }
 
@@ -192,9 +199,21 @@ public struct GroupIDs: RandomAccessCollection, Equatable {
         sorted.count == 2 && sorted[0] == .system ? sorted[1] : nil
     }
 
-    fileprivate mutating func insert(_ group: GroupID) {
-        sorted.insert(group, at: sorted.firstIndex { $0 > group } ?? sorted.endIndex)
+    mutating func insert(_ group: GroupID) {
+        sorted.append(group)
+        var at = sorted.count - 1
+        while at > 0, sorted[at - 1] > group {
+            sorted.swapAt(at - 1, at)
+            at -= 1
+        }
     }
 
-    fileprivate mutating func remove(_ group: GroupID) { sorted.removeAll { $0 == group } }
+    /// Cheapest for the highest ids.
+    mutating func remove(_ group: GroupID) {
+        if sorted.last == group {
+            sorted.removeLast()
+        } else if let at = sorted.lastIndex(of: group) {
+            sorted.remove(at: at)
+        }
+    }
 }

@@ -35,6 +35,8 @@ public struct NodeContext: ~Copyable {
     public var isShuttingDown = false
     /// The host should start the next turn without waiting for events.
     public var hasMoreWork = false
+    /// Something has happened that may concern any part of the node: see `TurnPhase`.
+    public var needsFullTurn = true
     /// When the cluster's actual state is next reconciled with the map.
     public private(set) var reconcileAt = Instant.distantFuture
     private let addressOnly = AddressOnly()
@@ -88,6 +90,8 @@ public struct NodeContext: ~Copyable {
 
     public mutating func log(_ level: LogLine.Level, _ text: String) {
         diagnostics.log(level, text)
+        // Whatever is worth a line is rare, and the engine may have to react to it.
+        needsFullTurn = true
     }
 
     /// Stops the node, because continuing would break a guarantee.
@@ -100,7 +104,7 @@ public struct NodeContext: ~Copyable {
     /// Why this node is not a member of a cluster; nil if it is.
     public var whyNoMember: String? {
         if let reason = cluster.muteReason { return reason }
-        return map == nil ? "the cluster is not founded yet" : nil
+        return cluster.hasMap ? nil : "the cluster is not founded yet"
     }
 
     /// Whether a node is this one, or is linked and sends heartbeats. The link to a frozen process can stay open for a

@@ -47,8 +47,19 @@ public struct Outbox: ~Copyable {
     public var releasesMemory = false
     /// Set when the node must stop.
     public var exit: ExitReason?
+    /// Whether the host may skip everything but `batch`, `linksToFlush` and `sessionsToFlush`.
+    public var isRoutine = false
 
     public init() {}
+
+    /// Whether nothing is set but those three.
+    public var hasOnlyRoutineWork: Bool {
+        logReads.isEmpty && snapshotCommands.isEmpty && storeCommands.isEmpty
+            && segmentsReleased.isEmpty && !arePeersNew && dials.isEmpty && linksToClose.isEmpty
+            && sessionsToClose.isEmpty && sessionsToDrop.isEmpty && sessionsToPause.isEmpty
+            && sessionsToResume.isEmpty && lines.isEmpty && auditLines.isEmpty
+            && hostRequests.isEmpty && sleep == nil && !releasesMemory && exit == nil
+    }
 }
 
 /// A request for older WAL records. The host delivers the result with `Engine.logRead`.

@@ -15,7 +15,8 @@ public struct ReadAccess: ~Copyable {
         in group: GroupID, _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags,
         database: Int, clock: Int64, limit: Int, into output: inout ByteBuffer
     ) -> Replica.ReadOutcome {
-        replicas[group].read(
+        if replicas[group].readLeavesWork(spec) { replicas.wake(group) }
+        return replicas[unmarked: group].read(
             request, spec, flags: flags, database: database, clock: clock, limit: limit,
             into: &output)
     }

@@ -215,10 +215,8 @@ public struct NodeLog: ~Copyable {
     // MARK: For the host
 
     public mutating func takeRequests(into outbox: inout Outbox) {
-        outbox.segmentsReleased.append(contentsOf: released)
-        released.removeAll(keepingCapacity: true)
-        outbox.logReads.append(contentsOf: requests)
-        requests.removeAll(keepingCapacity: true)
+        released.move(to: &outbox.segmentsReleased)
+        requests.move(to: &outbox.logReads)
     }
 
     // MARK: Space

@@ -103,7 +103,7 @@ public struct LinkTable: ~Copyable {
             if !slots[index].output.bytes.isEmpty { outbox.linksToFlush.append(id) }
             if slots[index].isClosing { outbox.linksToClose.append(id) }
         }
-        flushing.removeAll(keepingCapacity: true)
+        flushing.clear()
     }
 
     /// Sends a handshake frame. The other end need not be an admitted peer.

@@ -85,8 +85,8 @@ extension Peers {
     public mutating func sender(over index: Int, _ context: inout NodeContext) throws(DecodeError)
         -> NodeID?
     {
-        if links[index].applicant != nil { return nil }
         guard let peer = links[index].peer, let at = self.index(of: peer) else {
+            if links[index].applicant != nil { return nil }
             throw .invalid("frame before hello")
         }
         noteAcceptance(by: at, &context)

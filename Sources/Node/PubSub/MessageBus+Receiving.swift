@@ -28,6 +28,7 @@ extension MessageBus {
         to stream: PubSubStream, _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
         pubsub.forget(stream.peer)
+        mayHaveBusyStreams = true
         let number = stream.ask(now: context.now.boot)
         peers.send(.listening, to: stream.peer) { $0.append(varint: number) }
     }
@@ -70,6 +71,7 @@ extension MessageBus {
             return
         }
         pubsub.oweMark()
+        mayHaveBusyStreams = true
         // It may have ignored the first request.
         if !stream.isInformed {
             peers.send(.listening, to: peer) { $0.append(varint: stream.wanted) }
@@ -95,6 +97,7 @@ extension MessageBus {
     private mutating func receive(_ piece: Span<UInt8>, from stream: PubSubStream)
         throws(DecodeError)
     {
+        mayHaveBusyStreams = true
         var input = stream.input.take()
         if input.isEmpty {
             let taken = try receiveRecords(piece, from: stream)

@@ -67,8 +67,9 @@ extension MessageBus {
     }
 
     /// Tells the other nodes how many of this node's clients are subscribed to a topic now.
-    private func tell(_ name: Span<UInt8>, _ kind: TopicKind) {
+    private mutating func tell(_ name: Span<UInt8>, _ kind: TopicKind) {
         guard !streams.isEmpty else { return }
+        mayHaveBusyStreams = true
         let count = pubsub[kind].find(name).map { pubsub[kind].topics[$0].subscribers.count } ?? 0
         for stream in streams where stream.isOpen { stream.tell(name, kind, count) }
     }

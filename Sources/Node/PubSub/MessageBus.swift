@@ -13,6 +13,8 @@ public struct MessageBus: ~Copyable {
     var heldMessages = HeldMessages()
     /// One for each peer that is linked.
     var streams: [PubSubStream] = []
+    /// False only if no stream `isBusy`, so that turns can skip them. Whatever changes a stream must set it.
+    var mayHaveBusyStreams = false
 
     /// - Parameter order: a secret key, because clients choose the names of topics.
     public init(order: SipHash) { pubsub = PubSub(order: order) }
@@ -77,6 +79,7 @@ public struct MessageBus: ~Copyable {
                 continue
             }
             stream.send(text, to: channel, kind)
+            mayHaveBusyStreams = true
             count += subscribers
         }
         return count
@@ -88,6 +91,8 @@ public struct MessageBus: ~Copyable {
     /// subscription changes.
     public mutating func flush(_ peers: inout Peers) {
         let mark = pubsub.takeMark()
+        guard mayHaveBusyStreams || mark != nil else { return }
+        defer { mayHaveBusyStreams = streams.contains { $0.isBusy } }
         for at in streams.indices where streams[at].isOpen {
             let stream = streams[at]
             stream.endTurn()
@@ -109,6 +114,7 @@ public struct MessageBus: ~Copyable {
 
     /// Whether another turn can send or deliver more.
     public func hasWork(_ peers: borrowing Peers) -> Bool {
+        guard mayHaveBusyStreams else { return false }
         for at in streams.indices where streams[at].isHeldBack || maySend(streams[at], peers) {
             return true
         }
@@ -121,6 +127,7 @@ public struct MessageBus: ~Copyable {
         if !pubsub.unconfirmed.isEmpty || !heldMessages.list.isEmpty {
             deadline = context.now.boot + EngineLimits.pubSubInterval
         }
+        guard mayHaveBusyStreams else { return deadline }
         for at in streams.indices {
             if streams[at].next != nil {
                 deadline = min(deadline, context.now.boot + EngineLimits.pubSubInterval)
@@ -132,5 +139,10 @@ public struct MessageBus: ~Copyable {
             }
         }
         return deadline
+    }
+
+    public func checkInvariants() {
+        invariant(
+            mayHaveBusyStreams || !streams.contains { $0.isBusy }, "turns skip a busy stream")
     }
 }

@@ -50,6 +50,9 @@ final class PubSubStream {
     /// Bytes received that this node has not acknowledged yet.
     private var untold = 0
 
+    /// Whether it has something to send, to deliver or to ask for again.
+    var isBusy: Bool { !output.isEmpty || next != nil || !isInformed || isHeldBack }
+
     // MARK: To the peer
 
     var isOpen: Bool { number > 0 }

@@ -112,6 +112,12 @@ public struct Route: ~Copyable {
             && !blocked.hasNews && near.queue.isEmpty
     }
 
+    /// Whether commands wait for something that does not touch this route, such as a link's window, the WAL or another route.
+    var needsTurns: Bool {
+        hasUnsent || !near.queue.isEmpty || !placedReads.isEmpty || !fences.isEmpty
+            || retryAt != nil
+    }
+
     /// Whether nothing is in flight and no timer is running.
     public var mayQuiesce: Bool {
         isIdle && placedReads.isEmpty && partialReplyBytes == 0 && retryAt == nil && fences.isEmpty

@@ -22,7 +22,7 @@ extension Router {
             routeNearReads(group, intake.replicas, &peers, &context)
         }
         guard routes[group].maySend(now: context.now.boot) else { return }
-        finishLargeCommands(group, context)
+        if !routes[group].largeCommands.isEmpty { finishLargeCommands(group, context) }
         let isHere = intake.replicas.contains(group)
         if isHere { releasePlacedReads(group, &intake) }
         guard !routes[group].isIdle, let target = routes[group].target else { return }
@@ -136,6 +136,7 @@ extension Router {
         _ group: GroupID, _ queue: OriginQueue, _ intake: inout CommandIntake,
         _ context: borrowing NodeContext
     ) {
+        guard routes[group].hasUnsent else { return }
         var run = scratch.take()
         while routes[group].takeRun(
             queue, origin: context.origin, limit: context.limits.batchBytes, into: &run)
@@ -297,7 +298,7 @@ extension Router {
         _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) -> Bool {
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return false }
-        for group in routes.active {
+        for group in routes.due {
             if nearReplicaWithCapacity(group, peers) != nil { return true }
             guard routes[group].retryAt == nil else { continue }
             if replicas.contains(group), !readsToRelease(group, atMost: 1, replicas).isEmpty {

@@ -167,34 +167,47 @@ public struct Router: ~Copyable {
 
     // MARK: Turns
 
-    /// When the next retransmission or timeout is due.
-    public func nextDeadline(
+    /// Adds the retransmissions and timeouts, and marks the routes as idle that have nothing left to send.
+    ///
+    /// - Parameter earliest: the lower bound of the deadlines.
+    public mutating func schedule(
+        _ deadlines: inout TurnDeadlines, notBefore earliest: Instant,
         _ backpressure: WriteBackpressure, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
-    ) -> Instant {
-        var deadline = coordinated.deadline
-        for group in routes.active {
-            if let retryAt = routes[group].retryAt { deadline = min(deadline, retryAt) }
-            if !routes[group].isIdle {
-                deadline = min(deadline, context.now.boot + context.configuration.electionTimeout)
-            }
-            if let oldest = routes[group].oldestAwaited {
-                deadline = min(deadline, oldest + context.configuration.requestTimeout)
-            }
-            deadline = min(
-                deadline,
-                routes[group].blocked.nextDeadline(
-                    timeout: replyTimeout(context), longest: context.configuration.requestTimeout
-                ))
-            if let end = backpressure.batchUntil, routes[group].writes.unsent > 0,
-                replicas.contains(group),
-                replicas[group].isLeader
-            {
-                deadline = min(deadline, end)
-            }
+    ) {
+        deadlines.add(max(earliest, coordinated.deadline))
+        if !moved.isEmpty {
+            deadlines.add(context.now.boot + context.configuration.electionTimeout)
         }
-        return moved.isEmpty
-            ? deadline : min(deadline, context.now.boot + context.configuration.electionTimeout)
+        for at in routes.due.indices.reversed() {
+            let group = routes.due[at]
+            let isIdle = !routes.isTouched(group) && !routes[group].needsTurns
+            let deadline = nextDeadline(of: group, backpressure, replicas, context)
+            deadlines.add(max(earliest, deadline), isStored: isIdle)
+            if isIdle { routes.markIdle(group) }
+        }
+    }
+
+    private func nextDeadline(
+        of group: GroupID, _ backpressure: WriteBackpressure, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Instant {
+        var deadline = routes[group].retryAt ?? .distantFuture
+        if !routes[group].isIdle {
+            deadline = min(deadline, context.now.boot + context.configuration.electionTimeout)
+        }
+        if let oldest = routes[group].oldestAwaited {
+            deadline = min(deadline, oldest + context.configuration.requestTimeout)
+        }
+        if let end = backpressure.batchUntil, routes[group].writes.unsent > 0,
+            replicas.contains(group), replicas[group].isLeader
+        {
+            deadline = min(deadline, end)
+        }
+        return min(
+            deadline,
+            routes[group].blocked.nextDeadline(
+                timeout: replyTimeout(context), longest: context.configuration.requestTimeout))
     }
 
     /// Bytes of partially received long replies.

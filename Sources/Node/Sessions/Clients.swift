@@ -67,7 +67,9 @@ public struct Clients: ~Copyable {
     ) -> Int? {
         guard let index = sessions.index(of: session) else { return nil }
         sessions[index].lists.isReady = false
-        finishGather(index, &router, replicas, &context)
+        if sessions[index].pipeline.wait == .gather {
+            finishGather(index, &router, replicas, &context)
+        }
         return index
     }
 
@@ -300,13 +302,11 @@ public struct Clients: ~Copyable {
             if !sessions[index].output.isEmpty { outbox.sessionsToFlush.append(session) }
             if sessions[index].isClosing { outbox.sessionsToClose.append(session) }
         }
-        sessions.flushing.removeAll(keepingCapacity: true)
-        Self.move(&dispatcher.dropped, to: &outbox.sessionsToDrop)
-        Self.move(&toPause, to: &outbox.sessionsToPause)
-        Self.move(&toResume, to: &outbox.sessionsToResume)
-        if !hostRequests.isEmpty {
-            outbox.hostRequests += exchange(&hostRequests, with: [])
-        }
+        sessions.flushing.clear()
+        dispatcher.dropped.move(to: &outbox.sessionsToDrop)
+        toPause.move(to: &outbox.sessionsToPause)
+        toResume.move(to: &outbox.sessionsToResume)
+        hostRequests.move(to: &outbox.hostRequests)
         dispatcher.gate.audit.flush(into: &outbox, context)
         dispatcher.bus.flush(&peers)
     }
@@ -324,12 +324,6 @@ public struct Clients: ~Copyable {
             }
             dispatcher.bus.pushes.push(to: [session]) { $0.append(text) }
         }
-    }
-
-    private static func move(_ source: inout [SessionID], to target: inout [SessionID]) {
-        guard !source.isEmpty else { return }
-        target += source
-        source.removeAll(keepingCapacity: true)
     }
 
     /// Whether another turn should run immediately.
@@ -353,6 +347,7 @@ public struct Clients: ~Copyable {
         sessions.checkInvariants()
         invariant(dispatcher.bus.pushes.isEmpty, "a push that no turn has delivered")
 
+        dispatcher.bus.checkInvariants()
         dispatcher.monitors.checkInvariants(sessions)
         dispatcher.waiting.checkInvariants(sessions, isServed: isExporting)
         let awaited = router.awaitedCounts

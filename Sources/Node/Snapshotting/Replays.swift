@@ -54,7 +54,7 @@ public struct Replays {
         replays.append(Replay(group: group, isAtStart: isAtStart, slowTimeBefore: slowTime))
     }
 
-    fileprivate var isEmpty: Bool { replays.isEmpty }
+    var isEmpty: Bool { replays.isEmpty }
 
     fileprivate mutating func update(
         _ groups: borrowing GroupTable<GroupSnapshots>, _ replicas: borrowing LocalReplicas,

@@ -79,7 +79,7 @@ extension Snapshotter {
     /// The same for the first snapshot of a group that was split off.
     private static let unsavedRetryTime = Interval.seconds(3)
 
-    /// Runs at the end of each event loop turn: starts snapshots that are due and continues the
+    /// Runs at the end of each full turn: starts snapshots that are due and continues the
     /// current one.
     public mutating func proceedSnapshots(
         _ replicas: inout LocalReplicas, _ wal: inout NodeLog, _ peers: inout Peers,
@@ -112,6 +112,12 @@ extension Snapshotter {
                 isDiskTight: context.capacity.onDisk != .ample || diskPressure == .exhausted)
         }
         writeSnapshot(&replicas, context)
+    }
+
+    /// Whether a snapshot is being written, or a log is being replayed.
+    public func needsFullTurns(_ replicas: borrowing LocalReplicas) -> Bool {
+        taking != nil || !replays.isEmpty
+            || groups.active.contains { replicas[$0].state.context.keyspace.isImaging }
     }
 
     /// The size up to which the WAL is kept for followers that are behind.

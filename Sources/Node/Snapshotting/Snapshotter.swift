@@ -121,8 +121,7 @@ public struct Snapshotter: ~Copyable {
     public mutating func ask(_ command: SnapshotCommand) { commands.append(command) }
 
     public mutating func takeCommands(into outbox: inout Outbox) {
-        outbox.snapshotCommands.append(contentsOf: commands)
-        commands.removeAll(keepingCapacity: true)
+        commands.move(to: &outbox.snapshotCommands)
     }
 
     // MARK: Permits

@@ -97,7 +97,8 @@ extension Scenario {
             times: hasSnapshot(of: 4, on: node, stage) && !hasSnapshot(of: 3, on: node, stage)
                 ? 1 : 0)
         stage.simulation.nodes[node].snapshots.unwritableGroups = []
-        restartWithoutPower([node], stage)
+        // If it restarted alone, the others might end the merge before they accept its new process.
+        restartWithoutPower(stage.nodes, stage)
         try stage.awaitRecovery()
         try stage.expect(stage.count("state-lost") == 0, "node \(node) has lost a group")
         try stage.countEverywhere(to: 2)

@@ -29,7 +29,7 @@ import WAL
         add(second, to: cluster)
         #expect(cluster.run(until: { cluster.isServing(groups: 2) }))
         #expect(cluster.expect("$1\r\n1\r\n", to: command("GET", "a"), client) == nil)
-        for node in cluster.nodes { node.process?.engine.router.retiredGroups.append(second) }
+        for node in cluster.nodes { node.process?.engine.retireGroup(second) }
         #expect(cluster.expect("+OK\r\n", to: command("SET", "a", "2"), client) == nil)
         let engines = cluster.nodes.compactMap { $0.process?.engine.replicas.count }
         #expect(engines == [2, 2, 2])
@@ -45,7 +45,7 @@ import WAL
         cluster.send(command("SET", "a", "1"), client)
         cluster.run(milliseconds: 50)
         #expect(cluster.output(client) == "")
-        cluster.nodes[leader].process!.engine.router.retiredGroups.append(second)
+        cluster.nodes[leader].process!.engine.retireGroup(second)
         cluster.nodes[leader].process!.hasEvents = true
         cluster.run(milliseconds: 500)
         #expect(cluster.output(client).hasPrefix("-UNCERTAIN"))
@@ -66,5 +66,25 @@ import WAL
         #expect(stray == (false, false))
         let kept = table[GroupID(7)]
         #expect(kept == [7, 8])
+    }
+
+    @Test func `a mutating access makes a group due, and an unmarked one only lists it`() {
+        var table = GroupTable<Int>()
+        let (first, second, third) = (GroupID(1), GroupID(2), GroupID(3))
+        for group in [third, first, second] {
+            table.add(group, 0)
+            table.markSettled(group)
+            table.markIdle(group)
+        }
+        table.quiesce(second)
+        for group in [second, first, second] { table[unmarked: group] += 1 }
+        var lists = [Array(table.active), Array(table.due), table.visited]
+        #expect(lists == [[first, third], [], [second, first]])
+        table[third] += 1
+        table[second] += 1
+        table.remove(first)
+        lists = [Array(table.active), Array(table.due), table.visited]
+        #expect(lists == [[second, third], [second, third], [second]])
+        table.checkInvariants(sameAs: table.ids)
     }
 }

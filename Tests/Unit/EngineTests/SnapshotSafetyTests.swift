@@ -150,6 +150,7 @@ import Testing
         // The log suddenly exceeds its limit, so it is cut to the snapshot at the end of a turn.
         process.engine.context.configuration.walMaxSize = 1
         process.engine.groups.snapshots.checkSoon()
+        process.engine.context.needsFullTurn = true
         cluster.turn(node)
         process.engine.context.configuration.walMaxSize = 4 << 20
         #expect(process.engine.groups.replicas[GroupID(1)].core.log.firstIndex == saved.index + 1)

@@ -208,13 +208,14 @@ public struct Proposer: ~Copyable {
     /// Proposes an entry that deletes due keys, a bounded number at a time. Such an entry is also proposed when the
     /// difference between the date and the log's time has changed: EXPIRETIME is then right though nothing is written.
     mutating func proposeExpiry(
-        _ moment: Moment, _ core: inout RaftCore, _ effects: inout RaftEffects,
+        _ nextExpiry: Int64?, _ moment: Moment, _ core: inout RaftCore,
+        _ effects: inout RaftEffects,
         _ state: borrowing ReplicatedState
     ) {
         guard state.group != .system, core.committedInTerm, expiryIndex <= state.applied,
             let time = state.logTime(at: moment)
         else { return }
-        let isDue = state.nextExpiry.map { $0 <= time.time } ?? false
+        let isDue = nextExpiry.map { $0 <= time.time } ?? false
         guard isDue || time.ahead != state.context.keyspace.ahead else { return }
         var payload = ByteBuffer()
         ExpirePayload(time: time, atMost: ReplicationLimits.expirePerEntry).encode(into: &payload)

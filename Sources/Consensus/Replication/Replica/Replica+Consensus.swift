@@ -117,6 +117,7 @@ extension Replica {
             proposer.forgetLeadership()
             lockRetries = LockRetries()
             evictor = Evictor()
+            knownExpiry = nil
             state.context.watched = nil
             state.context.history = nil
             if !isLeader || waiters.term != core.term { waiters = Waiters(term: core.term) }
@@ -138,6 +139,7 @@ extension Replica {
 
     /// Ends the turn: `effects` has all that the core wants done.
     public mutating func endTurn(_ moment: Moment) {
+        appliedAtEndOfTurn = state.applied
         proposer.endTurn()
         scripts.endTurn()
         reader.readIndex.freshness.slack = moment.liveness.slack
@@ -146,10 +148,10 @@ extension Replica {
 
     /// The node has carried out the effects.
     public mutating func clearEffects() {
-        effects.snapshotsWanted.removeAll(keepingCapacity: true)
-        effects.io.removeAll(keepingCapacity: true)
-        effects.messages.removeAll(keepingCapacity: true)
-        effects.fetches.removeAll(keepingCapacity: true)
+        effects.snapshotsWanted.clear()
+        effects.io.clear()
+        effects.messages.clear()
+        effects.fetches.clear()
     }
 
     // MARK: The log

@@ -29,9 +29,14 @@ extension Replica {
     public var nextExpiry: Int64? {
         guard isLeader else { return nil }
         guard let review = waiters.claims.nextReview(applied: state.applied) else {
-            return state.nextExpiry
+            return stateExpiry
         }
-        return min(review, state.nextExpiry ?? .max)
+        return min(review, stateExpiry ?? .max)
+    }
+
+    var stateExpiry: Int64? {
+        if let knownExpiry, knownExpiry.applied == state.applied { return knownExpiry.time }
+        return state.nextExpiry
     }
 
     /// How long nothing needs to be deleted, in milliseconds; nil when this replica need not care.
@@ -161,6 +166,7 @@ extension Replica {
         if !isOpen, !isBatching || isRunningScript { isOpen = proposeRuns(moment) == .proposed }
         if !isRunningScript { waiters.update(moment, &core, &state, &delivery) }
         if isOpen {
+            knownExpiry = (stateExpiry, state.applied)
             if let settings { proposer.proposeSettings(settings, moment, &core, &effects, state) }
             if isHeldByScripts {
                 proposeWaiters(moment)
@@ -168,7 +174,7 @@ extension Replica {
                 // If they have just become a batch with nothing in flight, no event would cause another turn.
                 if proposeRuns(moment) == .waiting, isHeldByScripts { proposeRuns(moment) }
             }
-            proposer.proposeExpiry(moment, &core, &effects, state)
+            proposer.proposeExpiry(stateExpiry, moment, &core, &effects, state)
             if submit(.evict, evictor.nextEntry(by: eviction, moment, core, state, &random)) {
                 evictor.proposedIndex = core.lastIndex
             }

@@ -26,6 +26,12 @@ extension Replica {
         case needsLog
     }
 
+    /// Whether `read` may leave anything but `confirmLease` for the end of the turn: a keyspace event, a script's budget, or a
+    /// cold value's memory.
+    public func readLeavesWork(_ spec: CommandSpec) -> Bool {
+        spec.script != nil || state.context.events != nil || state.tier != nil
+    }
+
     /// Executes a read on the state with the leader's clock, and appends the reply to `output`.
     ///
     /// - Parameter limit: of the reply, in bytes.
@@ -101,6 +107,7 @@ extension Replica {
     /// Whether the lease holds that reads of this turn relied on; true if none did.
     public mutating func confirmLease(_ moment: Moment) -> Bool {
         guard exchange(&reader.usedLease, with: false) else { return true }
+        if isLeader { core.refreshLease(now: moment.now, liveness: moment.liveness) }
         return core.holdsLease(now: moment.now, liveness: moment.liveness)
     }
 

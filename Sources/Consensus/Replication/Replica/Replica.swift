@@ -43,6 +43,12 @@ public struct Replica: ~Copyable {
     public var readerPhase: ReaderPhase?
     /// The applied index at which the catalog was last checked for indexes.
     var derivedStateCheckedAt: LogIndex?
+    /// The applied index at the last `endTurn`.
+    var appliedAtEndOfTurn: LogIndex = 0
+    /// A leader's copy of `state.nextExpiry`, which is costly, and changes only when entries are applied.
+    var knownExpiry: (time: Int64?, applied: LogIndex)?
+    /// As of the last `takeMemoryChange`.
+    private var countedBytes = 0
     private let addressOnly = AddressOnly()
 
     /// - Parameters:
@@ -165,6 +171,12 @@ public struct Replica: ~Copyable {
         state.context.keyspace.reclaim(budget: budget)
     }
 
+    /// By how many bytes the keys and the pending commands have grown or shrunk since the last call.
+    public mutating func takeMemoryChange() -> Int {
+        let bytes = state.context.keyspace.memoryBytes + state.pendingCommandBytes
+        return abs(bytes - exchange(&countedBytes, with: bytes))
+    }
+
     /// Whether `defragment` may be called now.
     public var canDefragment: Bool { state.context.keyspace.canDefragment }
 
@@ -200,13 +212,26 @@ public struct Replica: ~Copyable {
             || state.context.derivedState?.hasWork == true
     }
 
-    /// Whether turns may leave this replica out: see `RaftCore.mayQuiesce`. The node must also wake it for its
+    /// Whether only a call, a timer or a change of the node can give this replica work. Ask after a turn's last `applyCommitted`.
+    public var isIdle: Bool {
+        appliedAtEndOfTurn == core.commit && !hasWork && !hasClients && !hasEvents
+            && effects.fetches.isEmpty && !reader.readIndex.freshness.isWanted
+            && state.context.derivedState?.isIdle != false && core.isIdle
+    }
+
+    /// Whether step 2 of a turn would do nothing after `endTurn`.
+    public var isSettled: Bool {
+        !effects.commitAdvanced && !effects.overtaken && state.context.events == nil && isIdle
+    }
+
+    /// Whether even full turns may leave this replica out: see `RaftCore.mayQuiesce`. The node must also wake it for its
     /// `nextExpiry`, and when the arguments of `lead` change.
     ///
     /// - Parameter isAlone: as for `lead`.
     public func mayQuiesce(isAlone: Bool, _ moment: Moment) -> Bool {
         guard hasState, state.applied == core.lastIndex, moment.clock != nil else { return false }
-        guard !hasClients, !hasEvents, !state.context.keyspace.hasPendingCleanup,
+        guard !hasClients, proposer.timeline.isEmpty, !hasEvents,
+            !state.context.keyspace.hasPendingCleanup,
             state.context.derivedState?.isIdle != false
         else {
             return false
@@ -219,7 +244,7 @@ public struct Replica: ~Copyable {
     private var hasClients: Bool {
         hasReplies || proposer.pendingBytes > 0 || isHeldByScripts || !reader.isEmpty
             || !reader.readIndex.waiting.isEmpty || hasBusyWaiters || placedReadCount > 0
-            || hasTransactions || !proposer.timeline.isEmpty
+            || hasTransactions
     }
 
     /// Clients that only wait for an element need nothing until an entry comes.
@@ -245,6 +270,8 @@ public struct Replica: ~Copyable {
         invariant(!isLoading || state.failure == nil, "a state that failed is being loaded")
         invariant(hasState || state.applied == 0, "entries are applied to an incomplete state")
         invariant(!hasReplies, "a reply that nobody delivers")
+        invariant(
+            !isLeader || isRunningScript || stateExpiry == state.nextExpiry, "an outdated expiry")
         proposer.checkInvariants(isLeader: isLeader)
         invariant(isLeader || !isRunningScript, "a follower runs scripts")
         invariant(isLeader || state.context.watched == nil, "a follower tracks watched keys")

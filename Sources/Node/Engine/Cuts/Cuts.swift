@@ -38,6 +38,12 @@ internal import Settings
             && backup == nil
     }
 
+    /// Whether a cut is being taken or logged, which depends on the progress of all groups.
+    var isInProgress: Bool {
+        !outbox.isEmpty || !participant.isIdle || !labels.isIdle || backup != nil
+            || logger.map { $0.beginsAt == nil } == true
+    }
+
     func nextDeadline(now: Instant) -> Instant {
         guard !isIdle else { return .distantFuture }
         guard outbox.isEmpty else { return now }

@@ -92,6 +92,7 @@ extension Engine {
     /// Whether the command flushes, and must be retried later because the archive has no cut before it yet.
     mutating func awaitsCut(_ index: Int, _ spec: CommandSpec) -> Bool {
         guard logsCuts, let text = clients.flushLabel(index, spec) else { return false }
+        context.needsFullTurn = true
         let session = clients.sessions[index].id
         if clients.markBegun(index) { cuts.labels.add(text, of: session, &context) }
         guard cuts.labels.isWaiting(session) else { return false }

@@ -387,7 +387,10 @@ extension Groups {
     public mutating func confirmLeases(_ peers: inout Peers, _ context: inout NodeContext) -> Bool {
         var holds = true
         let moment = context.moment
-        for group in replicas.active where !replicas[group].confirmLease(moment) { holds = false }
+        for at in replicas.visited.indices
+        where !replicas[unmarked: replicas.visited[at]].confirmLease(moment) { holds = false }
+        replicas.forgetVisited()
+        for group in replicas.due where !replicas[group].confirmLease(moment) { holds = false }
         guard !provisional.isEmpty else { return holds }
         var bytes = provisional.bytes.take()
         if holds {

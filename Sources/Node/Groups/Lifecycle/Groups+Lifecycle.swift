@@ -185,14 +185,17 @@ extension Groups {
         if context.map?.isDropped(group.raw) == true { splits.mustArrange = true }
     }
 
+    var mayDropReplicas: Bool {
+        !leaving.isEmpty || readers.isFull && readerCount > 0 || readers.victim != nil
+    }
+
     /// Removes from `leaving`, and returns, the groups whose replicas can be dropped: the leader has reported a
     /// committed membership that excludes this node. The replica's own state is checked too, because a leader with a
     /// stale map may have re-added this node since the report.
     ///
     /// A read replica needs no report, and is also dropped if memory is full.
     public mutating func takeReplicasToDrop(_ context: inout NodeContext) -> [GroupID] {
-        guard !leaving.isEmpty || readers.isFull || readers.victim != nil, let map = context.map
-        else { return [] }
+        guard mayDropReplicas, let map = context.map else { return [] }
         let gone = leaving.filter { group in
             guard let placement = map.placement(of: group.raw), !placement.names(context.id.raw)
             else {

@@ -34,10 +34,14 @@ public struct ClientMemory {
         invariant(bytes >= after, "a client holds more than all together")
     }
 
-    /// Sets the client memory limit and the bytes of in-flight peer replies for a new turn.
-    public mutating func renew(bytesMax: Int, peerReplyBytes: Int) {
-        invariant(bytesMax >= 0 && peerReplyBytes >= 0, "clients may hold less than nothing")
+    public mutating func limit(toBytes bytesMax: Int) {
+        invariant(bytesMax >= 0, "clients may hold less than nothing")
         self.bytesMax = bytesMax
+    }
+
+    /// Sets the bytes of in-flight peer replies for a new turn.
+    public mutating func renew(peerReplyBytes: Int) {
+        invariant(peerReplyBytes >= 0, "replies take less than nothing")
         self.peerReplyBytes = peerReplyBytes
     }
 

@@ -1,6 +1,6 @@
 public import Replication
 
-/// How a node divides its memory, as of one turn.
+/// How a node divides its memory, as of a recent turn.
 ///
 /// Keys come first: they may fill `capacity`, and the leader of a group lets them grow only as far as the fullest node
 /// has memory. The memory left after the keys and their growth allowance is *spare*. Snapshots, scripts and clients
@@ -95,6 +95,14 @@ public struct MemoryLimits {
             soft: belowMaxMemory.map { $0 / groups } ?? MemoryShare.unlimited,
             hard: freeBytes.map { $0 / 2 / groups } ?? MemoryShare.unlimited,
             overshoot: overshootBytes)
+    }
+
+    /// By how much the keys may grow before a limit matters, such as that at which eviction begins.
+    public var headroomBytes: Int {
+        let capacity = own.processBytes > 0 ? Self.capacity(ofProcess: own.processBytes) : .max
+        let limit = min(capacity, smallestMaxMemory ?? .max)
+        return max(
+            0, min(limit / 10 * 9 - keyBytes - pendingBytes - readerBytes, freeBytes ?? .max))
     }
 
     /// What one command or transaction may add: the memory that is free before tiering or eviction begins, or else half

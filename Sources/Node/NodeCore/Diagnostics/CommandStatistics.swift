@@ -195,7 +195,7 @@ public struct CommandStatistics: ~Copyable {
         closeSlice(at: now)
         sliceStart = nil
         for at in samples.indices { settle(samples[at], now: now, leasesHold: leasesHold) }
-        samples.removeAll(keepingCapacity: true)
+        samples.clear()
         guard provisionalErrors.total > 0 else { return }
         if leasesHold { errors.add(provisionalErrors) }
         provisionalErrors.removeAll()

@@ -32,7 +32,8 @@ extension Session {
         if let subscriptions { bytes += subscriptions.heldBytes }
         if let task = pipeline.task { bytes += task.heldBytes }
         if let tracking { bytes += tracking.heldBytes }
-        return bytes + (pipeline.gather?.byteCount ?? 0)
+        // Even a look at an absent gather would copy it.
+        return pipeline.wait == .gather ? bytes + (pipeline.gather?.byteCount ?? 0) : bytes
     }
 
     /// Frees the input of a closing session, which is never executed and counts against no limit.

@@ -39,7 +39,7 @@ struct WaitingSessions: ~Copyable {
     }
 
     /// Call after the provisional replies were confirmed or rolled back.
-    mutating func leaseReadsSettled() { leaseReaders.removeAll(keepingCapacity: true) }
+    mutating func leaseReadsSettled() { leaseReaders.clear() }
 
     // MARK: Sessions that try again
 

@@ -253,6 +253,7 @@ final class SimulatedProcess {
         if let facts = newFacts.take() { engine.update(facts, now: now) }
         if let peak = peakKeyBytes { peakKeyBytes = max(peak, engine.keyBytes) }
         engine.endTurn(now: now)
+        engine.checkSkippedPhases()
         liveness.stampLoop(now: now.boot)
         var outbound = Outbound()
         drainLog(into: &outbound)

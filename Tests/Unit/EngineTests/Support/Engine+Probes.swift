@@ -8,6 +8,7 @@ import Snapshotting
 @testable import Groups
 @testable import Membership
 @testable import NodeCore
+@testable import Routing
 
 /// Calls into single parts, for tests that need a situation which no input produces at will.
 extension Engine {
@@ -23,7 +24,13 @@ extension Engine {
     mutating func addGroup(_ group: GroupID) {
         groups.addReplica(
             group, slots: SlotRange.even(groups: 1)[0], restored: .fresh(), &peers, &context)
-        handleGroupEvents()
+        handleEvents()
+    }
+
+    /// Acts as if a new map had dropped the group.
+    mutating func retireGroup(_ group: GroupID) {
+        router.retiredGroups.append(group)
+        context.needsFullTurn = true
     }
 
     mutating func reportDivergence(of group: GroupID, at index: LogIndex) {

@@ -237,6 +237,7 @@ final class EngineCluster {
         }
         atEnd?()
         process.engine.endTurn(now: reading(node))
+        process.engine.checkSkippedPhases()
         carryOut(node, process)
         if node.isDiskFast { finishDisk(node) }
         // Debug builds take milliseconds to look through the slots of a keyspace.
@@ -253,6 +254,7 @@ final class EngineCluster {
         process.undurable.removeAll { $0.number <= last.number }
         process.engine.logDurable(written: last.number, synced: last.number, now: now)
         process.engine.endTurn(now: reading(node))
+        process.engine.checkSkippedPhases()
         carryOut(node, process)
     }
 
