@@ -8,11 +8,15 @@
 // The signal that preempts scripts would abort callgrind.
 int timer_settime(timer_t timer, int flags, const struct itimerspec *value, struct itimerspec *old) { return 0; }
 
-// Writes the counts since the last request to a file, for each byte that arrives on standard input, and then echoes the byte.
+// Takes commands of one byte on standard input, and echoes each: '0' resets the counts, and any other writes them to a file.
 static void *serve(void *unused) {
     char byte;
     while (read(0, &byte, 1) == 1) {
-        CALLGRIND_DUMP_STATS;
+        if (byte == '0') {
+            CALLGRIND_ZERO_STATS;
+        } else {
+            CALLGRIND_DUMP_STATS;
+        }
         if (write(0, &byte, 1) != 1) break;
     }
     return 0;

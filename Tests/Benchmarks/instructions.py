@@ -1,5 +1,5 @@
 """Counts the instructions that nodes execute in user space, on all of their threads, with callgrind. The counts hardly
-depend on what else the machine is doing. To compare two builds, run this with each as SKEIN_SERVER. The files are in /dev/shm by
+depend on what else the machine is doing, and leave out periodic work. To compare two builds, run this with each as SKEIN_SERVER. The files are in /dev/shm by
 default, because a slow disk changes which thread syncs."""
 
 import contextlib
@@ -11,6 +11,7 @@ import signal
 import socket
 import statistics
 import subprocess
+import time
 
 from Tests.System.harness import SERVER, run, wait
 from Tests.System.harness.nodes import spawn
@@ -34,7 +35,7 @@ REQUESTS = {
 
 
 class CountedNodes:
-    """A cluster under callgrind. Clients connect to its leader."""
+    """A cluster under callgrind that holds `KEYS` keys. Clients connect to its leader."""
 
     def __init__(self, site, count, *directives):
         library = site.path("counter.so")
@@ -51,15 +52,24 @@ class CountedNodes:
         for node in self.nodes:
             wait(lambda: node.check() or call(node.port, "SET", "a", 1) == b"+OK", node.name + " serves", 120)
         self.leader = next(node for node in self.nodes if b"raft_role:leader" in call(node.port, "INFO", "replication"))
+        self.per_request(REQUESTS["set"], 50, KEYS // 50 // ROUNDS + 1)
 
-    def take_count(self):
-        """The instructions of all nodes since the last call."""
-        self.dumps += 1
+    def tell_counters(self, command):
+        if len(self.nodes) > 1:
+            # Followers are still at work when the client has its reply.
+            time.sleep(0.005)
         for control in self.controls:
-            control.sendall(b".")
+            control.sendall(command)
         assert all(control.recv(1) for control in self.controls), "a node has exited"
-        return sum(int(re.search(r"^totals: (\d+)", pathlib.Path("%s.counts.%d" % (node.dir, self.dumps)).read_text(), re.M)[1])
-                   for node in self.nodes)
+
+    def count(self, action):
+        """The instructions of each node during `action`."""
+        self.tell_counters(b"0")
+        action()
+        self.tell_counters(b".")
+        self.dumps += 1
+        return [int(re.search(r"^totals: (\d+)", pathlib.Path("%s.counts.%d" % (node.dir, self.dumps)).read_text(), re.M)[1])
+                for node in self.nodes]
 
     @contextlib.contextmanager
     def leader_stopped(self):
@@ -72,18 +82,23 @@ class CountedNodes:
         """The instructions for one request. `request(key)` returns its bytes."""
         connections = [log_in(self.leader.port) for _ in range(clients)]
         keys = itertools.cycle("key:%012d" % number for number in range(KEYS))
-        batches, counts = max(1, 50 // clients), []
-        for _ in range(ROUNDS):
-            for _ in range(batches):
-                # All requests reach one turn of the loop, however the processes are scheduled.
-                with self.leader_stopped() if clients > 1 else contextlib.nullcontext():
-                    for connection in connections:
-                        connection.send(b"".join(map(request, itertools.islice(keys, pipeline))))
-                errors = [reply for connection in connections for _ in range(pipeline) if is_error(reply := connection.reply())]
-                assert not errors, errors[0]
-            counts.append(self.take_count() / (batches * clients * pipeline))
+
+        def send(senders):
+            # All requests reach one turn of the loop, however the processes are scheduled.
+            with self.leader_stopped() if len(senders) > 1 else contextlib.nullcontext():
+                for connection in senders:
+                    connection.send(b"".join(map(request, itertools.islice(keys, pipeline))))
+            errors = [reply for connection in senders for _ in range(pipeline) if is_error(reply := connection.reply())]
+            assert not errors, errors[0]
+
+        rounds = []
+        for _ in range(ROUNDS * 3 if clients == 1 else ROUNDS):
+            # Timers have expired while the last counts were written.
+            for _ in range(2):
+                send(connections[:1])
+            rounds.append(self.count(lambda: send(connections)))
         # Periodic work and warming up only add to a round, and more so on a busy machine.
-        return statistics.quantiles(counts)[0]
+        return sum(statistics.quantiles(counts)[0] for counts in zip(*rounds)) / (clients * pipeline)
 
 
 def main():
@@ -94,7 +109,6 @@ def main():
     options = parser.parse_args()
     with temporary_site(options.dir) as site:
         nodes = CountedNodes(site, options.nodes, *options.directive)
-        nodes.per_request(REQUESTS["set"], 50, KEYS // 50 // ROUNDS + 1)
         print("%-10s %10s %10s %10s" % ("", "1 client", "50 clients", "50, -P 16"))
         for name in options.tests:
             counts = [nodes.per_request(REQUESTS[name], *load) for load in ((1, 1), (50, 1), (50, 16))]

@@ -55,6 +55,7 @@ case "$1" in
         need promtool prometheus openssl openssl curl curl faketime faketime
         is_short || [ "$1" = library ] || (need_schemathesis) ;;
     differential) need_storage_engines; case " $* " in *" --skein "* | *" --self-test "*) ;; *) need_programs ;; esac; workers=2 ;;
+    budgets) need_programs; need valgrind valgrind ;;
     fuzzing) need_programs; need_storage_engines; workers=5 ;;
     applications)
         need_programs
