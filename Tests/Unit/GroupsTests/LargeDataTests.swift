@@ -2,6 +2,7 @@ import Bytes
 import NodeCore
 import Testing
 
+@testable import Groups
 @testable import Snapshotting
 
 @Suite struct LargeDataTests {
@@ -44,6 +45,16 @@ import Testing
         #expect(host.diskShare(peerCount: 2) == 580)
         host.diskOtherBytes = 200
         #expect([0, 2, 60].map(host.diskShare) == [400, 200, 200])
+    }
+
+    @Test func `defragmentation waits while new keys fill the holes`() {
+        var defragmenter = Defragmenter()
+        let sizes = [1000, 0, 50, 100, 150, 200, 250, 250, 250, 250]
+        let freed = sizes.enumerated().map { second, bytes in
+            let now = Instant(nanoseconds: 0) + .seconds(Int64(second))
+            return defragmenter.takeDue(keyBytes: bytes, atLeast: 1, now: now)
+        }
+        #expect(freed == Array(repeating: nil, count: 9) + [750])
     }
 
     @Test func `after a split, the disk must hold both halves beside the old snapshot`() {

@@ -7,7 +7,8 @@ internal import Store
 /// Schedules defragmentation of the keys' memory, and tracks its progress.
 ///
 /// A pass is due once the keys' memory usage has stayed an eighth below its peak for `timeout`. The work is therefore
-/// proportional to the memory freed, and a queue that fills and drains causes none.
+/// proportional to the memory freed, and a queue that fills and drains causes none. It waits while the keys grow: a pass holds on to
+/// most of the holes, so new keys would make the heap grow.
 public struct Defragmenter {
     /// A class, so that the pass is not stored inline in `Groups`.
     private final class Pass {
@@ -25,8 +26,8 @@ public struct Defragmenter {
 
     /// The keys' peak memory usage since the last pass began.
     private var peakBytes = 0
-    /// When the next pass begins, unless the keys grow again.
-    private var dueAt: Instant?
+    /// When the next pass begins, unless the keys grow again; and their size when that was decided.
+    private var due: (at: Instant, keyBytes: Int)?
     private var pass: Pass?
     /// Whether the pass can continue immediately.
     private(set) var hasWork = false
@@ -34,18 +35,19 @@ public struct Defragmenter {
     public var isRunning: Bool { pass != nil }
 
     /// Returns the bytes that were freed, if a pass is to begin now.
-    private mutating func takeDue(keyBytes: Int, atLeast least: Int, now: Instant) -> Int? {
+    mutating func takeDue(keyBytes: Int, atLeast least: Int, now: Instant) -> Int? {
         peakBytes = max(peakBytes, keyBytes)
         let freed = peakBytes - keyBytes
         guard freed >= max(least, peakBytes / 8) else {
-            dueAt = nil
+            due = nil
             return nil
         }
-        let due = dueAt ?? now + Self.timeout
-        dueAt = due
-        guard now >= due, !isRunning else { return nil }
+        if let due, keyBytes - due.keyBytes > freed / 64 { self.due = nil }
+        let next = due ?? (now + Self.timeout, keyBytes)
+        due = next
+        guard now >= next.at, !isRunning else { return nil }
         peakBytes = keyBytes
-        dueAt = nil
+        due = nil
         return freed
     }
 }
