@@ -141,12 +141,13 @@ struct Database: ~Copyable {
 
     /// - Parameter defersName: the caller passes the item to `indexNames` before anything else uses the database.
     mutating func insert(
-        _ item: Item, slot: Int, hash: UInt64, defersName: Bool = false, _: ChangePermit
+        _ item: Item, slot: Int, hash: UInt64, _ order: SipHash, defersName: Bool = false,
+        _: ChangePermit
     ) {
         checkSlot(slot)
         let tables = unsafe makeTables()
         var grown = 0
-        unsafe tables[slot].insert(item, hash: hash, &grown)
+        unsafe tables[slot].insert(item, hash: hash, order, &grown)
         charge(grown, slot: slot)
         unsafe blocks![slot / Self.slotsPerBlock].count += 1
         count += 1
@@ -200,14 +201,17 @@ struct Database: ~Copyable {
 
     /// Visits a slot's entries in content order; see `Table.visit`.
     @discardableResult
-    func visit(slot: Int, from start: UInt64 = 0, _ body: (UInt64, Item) -> Bool) -> Bool {
-        checkSlot(slot)
-        guard let tables = unsafe tables else { return true }
-        return unsafe tables[slot].visit(from: start, body)
+    func visit(slot: Int, _ body: (Item) -> Bool) -> Bool {
+        unsafe table(ofSlot: slot)?.pointee.visit(body) ?? true
+    }
+
+    @discardableResult
+    func visit(slot: Int, from start: UInt64, _ order: SipHash, _ body: (Item) -> Bool) -> Bool {
+        unsafe table(ofSlot: slot)?.pointee.visit(from: start, order, body) ?? true
     }
 
     /// The entry at `rank` among all slots: O(blocks + slots of a block + segments of a table).
-    func item(atRank rank: Int) -> (slot: Int, hash: UInt64, item: Item) {
+    func item(atRank rank: Int) -> (slot: Int, item: Item) {
         invariant(rank >= 0 && rank < count, "no such rank")
         guard let tables = unsafe tables, let blocks = unsafe blocks else {
             invariantFailed("keys without tables")
@@ -225,18 +229,15 @@ struct Database: ~Copyable {
             rest -= count
             slot += 1
         }
-        let (hash, item) = unsafe tables[slot].item(atRank: rest)
-        return (slot, hash, item)
+        return unsafe (slot, tables[slot].item(atRank: rest))
     }
 
-    /// The first entry of a slot after (hash, key), or the slot's first entry if `hash` is nil.
-    func next(
-        inSlot slot: Int, after hash: UInt64?, _ key: Span<UInt8>
-    ) -> (hash: UInt64, item: Item)? {
-        checkSlot(slot)
-        guard let tables = unsafe tables else { return nil }
-        guard let hash else { return unsafe tables[slot].first() }
-        return unsafe tables[slot].next(after: hash, key)
+    /// The first item of a slot after (hash, key), or the slot's first item if `hash` is nil.
+    func next(inSlot slot: Int, after hash: UInt64?, _ key: Span<UInt8>, _ order: SipHash) -> Item?
+    {
+        guard count(ofSlot: slot) > 0, let tables = unsafe tables else { return nil }
+        guard let hash else { return unsafe tables[slot].item(atRank: 0) }
+        return unsafe tables[slot].next(after: hash, key, order)
     }
 
     /// Takes out the keys of the slots from `slot` on, which must be the first of a block. What that takes does not
@@ -409,7 +410,7 @@ struct Database: ~Copyable {
             where unsafe !tables[slot].isUnused {
                 unsafe tables[slot].checkInvariants(&found)
                 inBlock += unsafe tables[slot].count
-                unsafe tables[slot].visit { _, item in
+                unsafe tables[slot].visit { item in
                     if item.hasExpiry { expiring += 1 }
                     if item.form == .timedHash {
                         timed += 1

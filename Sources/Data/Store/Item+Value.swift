@@ -333,7 +333,7 @@ extension OpenItem {
 
     /// Moves this item's value to a new item without a key; the value here becomes the integer 0.
     func movingValue() -> OpenItem {
-        let headroom = item.form == .embedded ? Int(item.payload) : 0
+        let headroom = item.form == .embedded ? item.embeddedBytes.count : 0
         let mover = OpenItem(key: Span(), headroom: headroom, hasExpiry: false)
         mover.takeValue(of: self)
         return mover

@@ -3,38 +3,43 @@ internal import Bytes
 /// A key with its value and expiry, for reading: one heap block, and more for a value that does not
 /// fit into it. `OpenItem` also permits changes.
 ///
-///     0         8          12     13      14         16         20
-///     | payload | keyCount | form | flags | capacity | accessed | (heap index 4, expiry 8) | key | value
+///     0          4        8
+///     | accessed | fields | (expiry 8, heap index 4) | (length of a long key 4) | key | value area
 ///
-/// The part in parentheses exists only while the key has an expiry, so that a key without one takes
-/// only 20 bytes besides its key and value. `capacity` is the space for value bytes after the key;
-/// the meaning of `payload` depends on `form`. The memory is raw because a class per key would cost
-/// 16 more bytes, and reference counting on every lookup (17 ns measured). A small collection takes
+/// The parts in parentheses exist only while the key has an expiry, and for keys of 63 bytes or more. So most keys take only 8 bytes
+/// besides their name and value. The value area holds an embedded string, or else the 8 bytes of `payload`. The memory is raw because
+/// a class per key would cost 16 more bytes, and reference counting on every lookup (17 ns measured). A small collection takes
 /// its listpack and this block, no object. Only this file and `Item+Value.swift` know the layout.
 /// An item is owned by exactly one table entry, or by the code that removed it from its table.
 ///
 /// Invariants:
 /// 1. An item has no second block if `form` is `.embedded` or `.integer`, or if its pack is empty.
-/// 2. `payload <= capacity` while `form` is `.embedded`.
+/// 2. The value area has at least 8 bytes, and ends where the allocator's block does.
 /// 3. The heap index is always the item's index in its database's expiry index.
 @safe
 struct Item: Equatable {
     fileprivate let base: UnsafeMutableRawPointer
 
-    fileprivate struct Header {
-        var payload: UInt64
-        var keyCount: UInt32
-        var form: Form
-        var flags: UInt8
-        var capacity: UInt16
-        var accessed: UInt32
+    /// A range of bits in the header's second word.
+    fileprivate struct Field {
+        let shift: UInt32, mask: UInt32
+
+        static var form: Field { Field(shift: 0, mask: 0xf) }
+        static var hasExpiry: Field { Field(shift: 4, mask: 1) }
+        static var isRaw: Field { Field(shift: 5, mask: 1) }
+        static var heat: Field { Field(shift: 6, mask: 3) }
+        /// The highest value means that the length is stored in front of the key.
+        static var keyCount: Field { Field(shift: 8, mask: 0x3f) }
+        static var embeddedCount: Field { Field(shift: 14, mask: 0x7ff) }
+        /// The size of the value area, divided by 16. The rest follows from invariant 2.
+        static var areaUnits: Field { Field(shift: 25, mask: 0x7f) }
     }
 
     /// The meaning of `payload`.
     enum Form: UInt8 {
         /// A string that spells an Int64; the number's bits.
         case integer
-        /// A string stored after the key; its length.
+        /// A string stored in the value area, which has no payload.
         case embedded
         /// A long string; the address of its `ByteBuffer`.
         case buffer
@@ -52,11 +57,9 @@ struct Item: Equatable {
         case cold
     }
 
-    private static let headerBytes = 20
+    private static let headerBytes = 8
     private static let expiryBytes = 12
-    fileprivate static let hasExpiryFlag: UInt8 = 1
-    fileprivate static let rawFlag: UInt8 = 2
-    private static let heatShift: UInt8 = 2
+    private static let longKeyBytes = Int(Field.keyCount.mask)
     static let heatMax: UInt8 = 3
 
     /// Longer strings have their own buffer, which `realloc` can grow in place.
@@ -66,27 +69,25 @@ struct Item: Equatable {
     fileprivate init(key: Span<UInt8>, headroom: Int, hasExpiry: Bool) {
         invariant(key.count <= Int(UInt32.max), "a key of more than 4 GB")
         invariant(headroom <= Self.embeddedBytesMax, "too much space behind a key")
-        let front = Self.headerBytes + (hasExpiry ? Self.expiryBytes : 0) + key.count
+        let isLong = key.count >= Self.longKeyBytes
+        let keyOffset = Self.headerBytes + (hasExpiry ? Self.expiryBytes : 0) + (isLong ? 4 : 0)
+        let front = keyOffset + key.count
         // Use the space that the heap adds by rounding up for the value.
-        let block = Self.block(front: front, headroom: headroom)
-        let capacity = max(headroom, min(block - front, Self.embeddedBytesMax))
-        let base = UnsafeMutableRawPointer.allocate(byteCount: block, alignment: 8)
-        unsafe base.storeBytes(
-            of: Header(
-                payload: 0, keyCount: UInt32(key.count), form: .integer,
-                flags: hasExpiry ? Self.hasExpiryFlag : 0, capacity: UInt16(capacity),
-                accessed: 0),
-            as: Header.self)
-        unsafe self.base = base
+        let block = HeapBlock.usable(front + max(headroom, 8))
+        unsafe base = UnsafeMutableRawPointer.allocate(byteCount: block, alignment: 8)
+        unsafe base.storeBytes(of: 0, as: UInt64.self)
+        self[.hasExpiry] = hasExpiry ? 1 : 0
+        self[.keyCount] = min(key.count, Self.longKeyBytes)
+        self[.areaUnits] = (block - front) / 16
+        if isLong {
+            unsafe base.storeBytes(
+                of: UInt32(key.count), toByteOffset: keyOffset - 4, as: UInt32.self)
+        }
+        unsafe base.storeBytes(of: 0, toByteOffset: front, as: UInt64.self)
         guard !key.isEmpty else { return }
         unsafe key.withUnsafeBufferPointer {
-            unsafe (base + front - key.count).copyMemory(
-                from: $0.baseAddress!, byteCount: key.count)
+            unsafe (base + keyOffset).copyMemory(from: $0.baseAddress!, byteCount: key.count)
         }
-    }
-
-    fileprivate static func block(front: Int, headroom: Int) -> Int {
-        (front + headroom + 7) / 16 * 16 + 8
     }
 
     /// Restores an item from its `address`.
@@ -99,26 +100,59 @@ struct Item: Equatable {
 
     static func == (one: Item, other: Item) -> Bool { one.address == other.address }
 
-    fileprivate var header: UnsafeMutablePointer<Header> {
-        unsafe base.assumingMemoryBound(to: Header.self)
+    fileprivate subscript(field: Field) -> Int {
+        @inline(__always) get {
+            unsafe Int(base.load(fromByteOffset: 4, as: UInt32.self) &>> field.shift & field.mask)
+        }
+        @inline(__always) nonmutating set {
+            invariant(
+                0...Int(field.mask) ~= newValue, "a number does not fit into an item's header")
+            let word = unsafe (base + 4).assumingMemoryBound(to: UInt32.self)
+            let others = unsafe word.pointee & ~(field.mask &<< field.shift)
+            unsafe word.pointee = others | UInt32(truncatingIfNeeded: newValue) &<< field.shift
+        }
     }
 
-    var form: Form { unsafe header.pointee.form }
-    var payload: UInt64 { unsafe header.pointee.payload }
-    var capacity: Int { unsafe Int(header.pointee.capacity) }
-    private var keyCount: Int { unsafe Int(header.pointee.keyCount) }
-    var hasExpiry: Bool { unsafe header.pointee.flags & Self.hasExpiryFlag != 0 }
+    var form: Form { unsafe unsafeBitCast(UInt8(truncatingIfNeeded: self[.form]), to: Form.self) }
+    var hasExpiry: Bool { self[.hasExpiry] != 0 }
 
-    private var keyOffset: Int { Self.headerBytes + (hasExpiry ? Self.expiryBytes : 0) }
-    fileprivate var valueOffset: Int { keyOffset + keyCount }
+    /// See `Form`. An embedded string has none.
+    var payload: UInt64 { unsafe base.loadUnaligned(fromByteOffset: valueOffset, as: UInt64.self) }
+
+    /// The offset and the length of the key.
+    @inline(__always)
+    private var keyPlace: (offset: Int, count: Int) {
+        let (offset, count) = (
+            Self.headerBytes &+ self[.hasExpiry] &* Self.expiryBytes, self[.keyCount]
+        )
+        guard count == Self.longKeyBytes else { return (offset, count) }
+        return unsafe (offset &+ 4, Int(base.load(fromByteOffset: offset, as: UInt32.self)))
+    }
+
+    fileprivate var valueOffset: Int {
+        let (offset, count) = keyPlace
+        return offset &+ count
+    }
+
+    /// The bytes that were requested for this block.
+    fileprivate var requestedBytes: Int {
+        let front = valueOffset
+        return front &+ (8 &- front) & 15 &+ self[.areaUnits] &* 16
+    }
+
+    /// The longest string that can be embedded without moving the item.
+    var capacity: Int { min(requestedBytes - valueOffset, Self.embeddedBytesMax) }
 
     /// Heap bytes of this block, without other blocks of the value.
-    var blockBytes: Int { HeapBlock.bytes(Self.block(front: valueOffset, headroom: capacity)) }
+    var blockBytes: Int { HeapBlock.bytes(requestedBytes) }
 
     /// The key's bytes; valid as long as the item.
     var key: Span<UInt8> {
         @_lifetime(borrow self)
-        get { bytes(at: keyOffset, count: keyCount) }
+        get {
+            let (offset, count) = keyPlace
+            return bytes(at: offset, count: count)
+        }
     }
 
     @_lifetime(borrow self)
@@ -133,43 +167,38 @@ struct Item: Equatable {
         @_lifetime(borrow self)
         get {
             invariant(form == .embedded, "no bytes behind the key")
-            return bytes(at: valueOffset, count: Int(payload))
+            return bytes(at: valueOffset, count: self[.embeddedCount])
         }
     }
 
     /// Whether a string was changed in place: its encoding then stays `raw`, even if it is short.
-    var isRaw: Bool { unsafe header.pointee.flags & Self.rawFlag != 0 }
+    var isRaw: Bool { self[.isRaw] != 0 }
 
     fileprivate var expiryField: UnsafeMutablePointer<Int64> {
         invariant(hasExpiry, "no expiry")
-        return unsafe (base + Self.headerBytes + 4).assumingMemoryBound(to: Int64.self)
+        return unsafe (base + Self.headerBytes).assumingMemoryBound(to: Int64.self)
     }
 
     private var heapIndexField: UnsafeMutablePointer<UInt32> {
         invariant(hasExpiry, "no expiry")
-        return unsafe (base + Self.headerBytes).assumingMemoryBound(to: UInt32.self)
+        return unsafe (base + Self.headerBytes + 8).assumingMemoryBound(to: UInt32.self)
     }
 
     /// The second of log time in which this replica last used the key; 0 if it has not. Reads set it
     /// only on the replica that executes them, so it is no part of the replicated state, and images
     /// leave it out.
     var accessed: UInt32 {
-        get { unsafe header.pointee.accessed }
+        get { unsafe base.load(as: UInt32.self) }
         nonmutating set {
             // Most keys in use are used several times a second; leave the cache line clean.
-            if unsafe header.pointee.accessed != newValue {
-                unsafe header.pointee.accessed = newValue
-            }
+            if accessed != newValue { unsafe base.storeBytes(of: newValue, as: UInt32.self) }
         }
     }
 
     /// The key's counter for `Sweep`, from 0 to `heatMax`. Like `accessed`, it is no replicated state.
     var heat: UInt8 {
-        get { unsafe header.pointee.flags >> Self.heatShift & Self.heatMax }
-        nonmutating set {
-            let others = unsafe header.pointee.flags & ~(Self.heatMax << Self.heatShift)
-            unsafe header.pointee.flags = others | newValue << Self.heatShift
-        }
+        get { UInt8(self[.heat]) }
+        nonmutating set { self[.heat] = Int(newValue) }
     }
 
     /// When the key expires, in milliseconds since 1970. Requires `hasExpiry`.
@@ -204,15 +233,9 @@ struct OpenItem {
     /// A part of an item that is open.
     init(part item: Item) { self.item = item }
 
-    private var header: UnsafeMutablePointer<Item.Header> { unsafe item.header }
-
     var isRaw: Bool {
         get { item.isRaw }
-        nonmutating set {
-            unsafe header.pointee.flags =
-                newValue
-                ? header.pointee.flags | Item.rawFlag : header.pointee.flags & ~Item.rawFlag
-        }
+        nonmutating set { item[.isRaw] = newValue ? 1 : 0 }
     }
 
     var expiry: Int64 {
@@ -222,20 +245,26 @@ struct OpenItem {
 
     /// Sets the type and payload of the value; the old value must have been freed or moved.
     func set(_ form: Item.Form, payload: UInt64) {
-        unsafe header.pointee.form = form
-        unsafe header.pointee.payload = payload
+        item[.form] = Int(form.rawValue)
+        replacePayload(payload)
         isRaw = false
     }
 
     /// Replaces the payload of a value whose type stays the same.
-    func replacePayload(_ payload: UInt64) { unsafe header.pointee.payload = payload }
+    func replacePayload(_ payload: UInt64) {
+        invariant(item.form != .embedded, "an embedded string has no payload")
+        unsafe item.base.storeBytes(of: payload, toByteOffset: item.valueOffset, as: UInt64.self)
+    }
 
     /// Stores a string after the key; it must fit into `capacity`.
     func setEmbedded(_ value: Span<UInt8>) {
         let count = value.count
         invariant(count <= item.capacity, "a string too long to be embedded")
-        clearValue()
-        set(.embedded, payload: UInt64(count))
+        // `value` may be a part of the old string, which a payload would overwrite.
+        if item.form != .embedded { clearValue() }
+        item[.form] = Int(Item.Form.embedded.rawValue)
+        item[.embeddedCount] = count
+        isRaw = false
         guard count > 0 else { return }
         let target = unsafe item.base + item.valueOffset
         unsafe value.withUnsafeBufferPointer {
@@ -245,7 +274,7 @@ struct OpenItem {
 
     /// Appends to an embedded string, as far as `capacity` allows.
     func appendEmbedded(_ more: Span<UInt8>) {
-        let count = Int(item.payload)
+        let count = item[.embeddedCount]
         invariant(
             item.form == .embedded && count + more.count <= item.capacity, "no space to append")
         guard !more.isEmpty else { return }
@@ -253,7 +282,7 @@ struct OpenItem {
         unsafe more.withUnsafeBufferPointer {
             unsafe target.copyMemory(from: $0.baseAddress!, byteCount: more.count)
         }
-        replacePayload(UInt64(count + more.count))
+        item[.embeddedCount] = count + more.count
     }
 
     /// Appends zeros to an unshared string until it is `count` bytes long.
@@ -269,7 +298,7 @@ struct OpenItem {
         invariant(count <= item.capacity, "no space for zeros")
         let target = unsafe item.base + item.valueOffset + present
         unsafe target.initializeMemory(as: UInt8.self, repeating: 0, count: count - present)
-        replacePayload(UInt64(count))
+        item[.embeddedCount] = count
     }
 
     /// Lends the bytes of an unshared string for changes.
@@ -304,7 +333,7 @@ struct OpenItem {
     /// Moves the key and value to a new block with space for `headroom` value bytes, with or without an
     /// expiry field, which the caller sets. The old block is freed.
     func rebuilt(headroom: Int, hasExpiry: Bool) -> OpenItem {
-        let kept = item.form == .embedded ? max(headroom, Int(item.payload)) : headroom
+        let kept = item.form == .embedded ? max(headroom, item[.embeddedCount]) : headroom
         let successor = OpenItem(key: item.key, headroom: kept, hasExpiry: hasExpiry)
         successor.takeValue(of: self)
         successor.item.accessed = item.accessed
@@ -315,8 +344,7 @@ struct OpenItem {
 
     /// Lets a pass move the item's own block. The caller updates what refers to it.
     func moved(_ pass: inout Defragmentation) -> OpenItem {
-        let bytes = Item.block(front: item.valueOffset, headroom: item.capacity)
-        let block = unsafe pass.move(item.base, bytes: bytes)
+        let block = unsafe pass.move(item.base, bytes: item.requestedBytes)
         return OpenItem(part: Item(address: UInt(bitPattern: block)))
     }
 

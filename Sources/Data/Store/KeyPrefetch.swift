@@ -1,29 +1,59 @@
+internal import Bytes
 internal import CSkein
 
-/// Loads the keys that the next commands will use into the processor's caches.
+/// The keys that the next commands will use, with their slots and hashes.
 ///
 /// A lookup loads from memory about five times, and each address depends on the load before. For
-/// several keys at once, step by step, these loads overlap.
-public struct KeyPrefetch: ~Copyable {
-    /// More keys would push each other out of the nearest cache.
-    public static let keysMax = 16
+/// several keys at once, step by step, these loads overlap. The lookups then take the slot and the hash from here, which depend only on
+/// the key's bytes. So a wrong guess costs time, and cannot change a result.
+struct ExpectedKeys: ~Copyable {
+    private static let keyBytesMax = 128
 
-    private var sites: [Keyspace.Site] = []
+    private var keys: [(name: Range<Int>, site: Keyspace.Site)] = []
+    private var names = ByteBuffer()
+    /// The first key that has not been looked up, and the first that has not been prefetched.
+    private var (next, prefetched) = (0, 0)
 
-    public init() { sites.reserveCapacity(Self.keysMax) }
-
-    public mutating func add(_ key: Span<UInt8>, in database: Int, of keyspace: borrowing Keyspace)
-    {
-        if sites.count < Self.keysMax { sites.append(keyspace.site(of: key, in: database)) }
+    fileprivate mutating func add(_ key: Span<UInt8>, at site: Keyspace.Site) {
+        if prefetched > 0 {
+            keys.clear()
+            names.truncate(to: 0)
+            (next, prefetched) = (0, 0)
+        }
+        guard keys.count < Keyspace.expectedKeysMax else { return }
+        let start = names.count
+        if key.count <= Self.keyBytesMax { names.append(key) }
+        keys.append((start..<names.count, site))
     }
 
-    /// Loads the keys added since the last call.
-    public mutating func load(from keyspace: borrowing Keyspace) {
-        for at in sites.indices { keyspace.prefetch(.table, sites[at]) }
-        for at in sites.indices { keyspace.prefetch(.segment, sites[at]) }
-        for at in sites.indices { keyspace.prefetch(.entry, sites[at]) }
-        for at in sites.indices { keyspace.prefetch(.item, sites[at]) }
-        sites.removeAll(keepingCapacity: true)
+    /// The site of a key, if it is one of the next two that are expected.
+    @inline(__always)
+    mutating func take(_ key: Span<UInt8>) -> Keyspace.Site? {
+        next < prefetched && !key.isEmpty ? search(key) : nil
+    }
+
+    private mutating func search(_ key: Span<UInt8>) -> Keyspace.Site? {
+        for at in next..<min(next + 2, prefetched)
+        where ContentOrder.equal(names.readable.extracting(keys[at].name), key) {
+            next = at + 1
+            return keys[at].site
+        }
+        return nil
+    }
+
+    fileprivate mutating func prefetch(from databases: borrowing DatabaseArray) {
+        guard prefetched == 0 else { return }
+        @inline(__always) func load(_ step: LookupStep) {
+            for at in keys.indices {
+                let site = keys[at].site
+                databases[site.database].prefetch(step, slot: site.slot, hash: site.hash)
+            }
+        }
+        load(.table)
+        load(.segment)
+        load(.entry)
+        load(.item)
+        prefetched = keys.count
     }
 }
 
@@ -31,9 +61,17 @@ public struct KeyPrefetch: ~Copyable {
 private enum LookupStep { case table, segment, entry, item }
 
 extension Keyspace {
-    fileprivate func prefetch(_ step: LookupStep, _ site: Site) {
-        core.state.databases[site.database].prefetch(step, slot: site.slot, hash: site.hash)
+    /// More keys would push each other out of the nearest cache.
+    public static var expectedKeysMax: Int { 16 }
+
+    /// Announces a key that will be looked up soon, after those announced before it. Keys beyond `expectedKeysMax` are ignored.
+    public func expect(_ key: Span<UInt8>, in database: Int) {
+        let site = computeSite(of: key, in: database)
+        core.state.expected.add(key, at: site)
     }
+
+    /// Loads the keys announced since the last call into the processor's caches.
+    public func prefetchExpected() { core.state.expected.prefetch(from: core.state.databases) }
 }
 
 extension Database {
@@ -53,13 +91,10 @@ extension Table {
         switch step {
         case .table: return
         case .segment: unsafe skein_prefetch(UnsafeRawPointer(bitPattern: segment.address))
-        case .entry:
-            let (hashes, items) = unsafe segment.likelyPlace(of: hash)
-            unsafe skein_prefetch(hashes)
-            unsafe skein_prefetch(items)
+        case .entry: unsafe skein_prefetch(segment.likelyPlace(of: hash))
         case .item:
             let index = segment.lowerBound(hash)
-            guard index < segment.count, segment.hash(at: index) == hash else { return }
+            guard segment.hasPrefix(of: hash, at: index) else { return }
             unsafe skein_prefetch(UnsafeRawPointer(bitPattern: segment.item(at: index).address))
         }
     }

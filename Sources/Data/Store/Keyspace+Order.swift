@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Slots
 
 /// The position of a SCAN: the next slot, and the next hash in it.
@@ -48,8 +49,8 @@ extension Keyspace {
     public func visitKeys(_ database: Int, _ body: (KeyHandle) -> Bool) {
         var next = core.state.databases[database].firstOccupied(from: 0)
         while let slot = next {
-            let isDone = core.state.databases[database].visit(slot: slot) { hash, item in
-                let site = Site(database: database, slot: slot, hash: hash)
+            let isDone = core.state.databases[database].visit(slot: slot) { item in
+                let site = Site(database: database, slot: slot, hash: order.hash(item.key))
                 return body(KeyHandle(item: item, site: site, version: core.state.version))
             }
             guard isDone else { return }
@@ -81,8 +82,9 @@ extension Keyspace {
             var last: UInt64 = 0
             var next: UInt64?
             core.state.databases[database].visit(
-                slot: slot, from: slot == cursor.slot ? cursor.firstHash : 0
-            ) { hash, item in
+                slot: slot, from: slot == cursor.slot ? cursor.firstHash : 0, order
+            ) { item in
+                let hash = order.hash(item.key)
                 let position = ScanCursor.position(of: hash)
                 if visited >= count, visited > 0, position != last {
                     next = position
@@ -115,8 +117,8 @@ extension Keyspace {
     /// The key at `rank` in content order, dead ones included.
     public func key(atRank rank: Int, in database: Int) -> KeyHandle {
         checkDatabase(database)
-        let (slot, hash, item) = core.state.databases[database].item(atRank: rank)
-        let site = Site(database: database, slot: slot, hash: hash)
+        let (slot, item) = core.state.databases[database].item(atRank: rank)
+        let site = Site(database: database, slot: slot, hash: order.hash(item.key))
         return KeyHandle(item: item, site: site, version: core.state.version)
     }
 }

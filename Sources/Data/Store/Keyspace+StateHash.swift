@@ -38,7 +38,7 @@ extension Keyspace {
     ) {
         hash.feed(slot)
         hash.feed(core.state.databases[database].count(ofSlot: slot))
-        core.state.databases[database].visit(slot: slot) { _, item in
+        core.state.databases[database].visit(slot: slot) { item in
             if item.elementCount <= elementsMax {
                 item.feed(&hash)
             } else {

@@ -23,9 +23,10 @@ public struct Keyspace: ~Copyable {
         didSet { core.state.isExpirySuspended = limits.expiry == .suspended }
     }
     /// The hash function that determines the order of keys and of the members of collections.
-    public let order: SipHash
+    public var order: SipHash { core.state.order }
 
     let core: KeyspaceCore
+    private let addressOnly = AddressOnly()
 
     /// The time by which keys expire, in milliseconds, as of the last applied entry. It never goes
     /// back. Minus `ahead` it is the time since 1970.
@@ -62,8 +63,7 @@ public struct Keyspace: ~Copyable {
     ) {
         self.ranges = ranges
         self.limits = limits
-        order = hash
-        core = KeyspaceCore(isOrdered: isOrdered)
+        core = KeyspaceCore(order: hash, isOrdered: isOrdered)
         core.state.isExpirySuspended = limits.expiry == .suspended
     }
 
@@ -77,6 +77,14 @@ public struct Keyspace: ~Copyable {
     }
 
     func site(of key: Span<UInt8>, in database: Int) -> Site {
+        guard let known = core.state.expected.take(key) else {
+            return computeSite(of: key, in: database)
+        }
+        checkDatabase(database)
+        return Site(database: database, slot: known.slot, hash: known.hash)
+    }
+
+    func computeSite(of key: Span<UInt8>, in database: Int) -> Site {
         checkDatabase(database)
         return Site(
             database: database, slot: Int(HashSlot.of(key: key).raw), hash: order.hash(key))
@@ -258,6 +266,14 @@ public struct Keyspace: ~Copyable {
     public func bytes(of handle: KeyHandle) -> Int {
         let item = item(of: handle)
         return item.heapBytes + (item.isResident ? 0 : item.coldBytes)
+    }
+
+    /// The same by name, and 0 for a missing key. This does not count as an access.
+    public func bytes(ofKey key: Span<UInt8>, in database: Int) -> Int {
+        let site = computeSite(of: key, in: database)
+        return core.state.databases[database].find(key, slot: site.slot, hash: site.hash).map {
+            bytes(of: KeyHandle(item: $0, site: site, version: core.state.version))
+        } ?? 0
     }
 
     /// Whether no database has any key, including dead ones.

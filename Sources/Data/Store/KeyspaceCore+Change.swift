@@ -71,7 +71,7 @@ extension KeyspaceCore {
         open.isRaw = isRaw
         enrol(open, at: site)
         state.databases[site.database].charge(item.heapBytes - before, slot: site.slot)
-        return adjust(open, site, atLeast: 0, mustMove: item.capacity >= 16, expiry: .keep).item
+        return adjust(open, site, atLeast: 0, mustMove: item.capacity >= 8 + 16, expiry: .keep).item
     }
 
     /// Accounts for nodes that were copied because a current or former image owns the old ones.
@@ -95,7 +95,8 @@ extension KeyspaceCore {
             }
         }
         state.databases[site.database].insert(
-            open.item, slot: site.slot, hash: site.hash, defersName: defersName, ChangePermit())
+            open.item, slot: site.slot, hash: site.hash, state.order, defersName: defersName,
+            ChangePermit())
         enrol(open, at: site)
         noteChange(of: open.item, at: site)
         state.databases[site.database].charge(open.item.heapBytes, slot: site.slot)
@@ -308,7 +309,7 @@ extension KeyspaceCore {
             state.dropQueue.dispose(of: OpenItem(removed: tried))
         } else if let old {
             state.databases[place].insert(
-                old.item, slot: site.slot, hash: site.hash, ChangePermit())
+                old.item, slot: site.slot, hash: site.hash, state.order, ChangePermit())
         }
         guard let old else { return }
         enrol(old, at: site)

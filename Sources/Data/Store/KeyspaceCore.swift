@@ -7,6 +7,8 @@ internal import Bytes
 /// check exclusive access at run time (some 30 ns per operation, measured).
 struct KeyspaceState: ~Copyable {
     var databases: DatabaseArray
+    /// See `Keyspace.order`.
+    let order: SipHash
     var dropQueue = DropQueue()
     var image = ImageState()
     var speculation = Speculation()
@@ -32,9 +34,11 @@ struct KeyspaceState: ~Copyable {
     var editLogs: EditLogs?
     var changedKeys: ChangedKeyLog?
     var derivedBytes = 0
+    var expected = ExpectedKeys()
     private let addressOnly = AddressOnly()
 
-    init(isOrdered: Bool) {
+    init(order: SipHash, isOrdered: Bool) {
+        self.order = order
         databases = DatabaseArray(count: Keyspace.databaseCount, isOrdered: isOrdered)
     }
 }
@@ -46,9 +50,9 @@ struct KeyspaceState: ~Copyable {
 struct KeyspaceCore {
     private let base: UnsafeMutablePointer<KeyspaceState>
 
-    init(isOrdered: Bool) {
+    init(order: SipHash, isOrdered: Bool) {
         unsafe base = .allocate(capacity: 1)
-        unsafe base.initialize(to: KeyspaceState(isOrdered: isOrdered))
+        unsafe base.initialize(to: KeyspaceState(order: order, isOrdered: isOrdered))
     }
 
     func destroy() {

@@ -1,12 +1,15 @@
 internal import Bytes
 
-/// A sorted run of a table's entries: an array of hashes and one of items in a single heap block.
+/// A sorted run of a table's entries in a single heap block.
 ///
 /// Entries are sorted by (hash, key bytes) without gaps. Hashes are uniform, so a lookup guesses
 /// the position from the hash's leading bits and is off by few entries (about sqrt(count) / 2 on
-/// average at most). An insertion moves at most `countMax` entries of 16 bytes.
+/// average at most). An insertion moves at most `countMax` entries of 10 bytes.
 ///
-///     | count 4 | capacity 4 | depth 4 | pad 4 | hashes 8 x capacity | items 8 x capacity |
+///     | count 4 | capacity 4 | depth 4 | (prefix of the hash 4 | address of the item 6) x capacity |
+///
+/// An entry keeps only the leading 32 bits of its hash. Where two prefixes are equal, the order needs the whole hash, which is
+/// computed again from the key.
 ///
 /// The memory is raw for the reason given in `Item`. Each segment is owned by one `Table`.
 @safe
@@ -17,23 +20,25 @@ struct Segment: Equatable {
         var count: UInt32
         var capacity: UInt32
         var depth: UInt32
-        var pad: UInt32 = 0
     }
 
     /// A segment of this size splits (unless its hashes agree in too many bits).
     static let countMax = 256
     private static let capacityMin = 4
-    private static let headerBytes = 16
+    private static let headerBytes = 12
+    private static let entryBytes = 10
 
     /// An empty segment for hashes that share their first `depth` bits.
     init(capacity: Int, depth: Int) {
-        let capacity = max(capacity, Self.capacityMin)
-        unsafe base = UnsafeMutableRawPointer.allocate(
-            byteCount: Self.headerBytes + capacity * 16, alignment: 8)
+        let usable = HeapBlock.usable(Self.bytes(for: max(capacity, Self.capacityMin)))
+        let capacity = (usable - Self.headerBytes) / Self.entryBytes
+        unsafe base = .allocate(byteCount: Self.bytes(for: capacity), alignment: 8)
         unsafe base.storeBytes(
             of: Header(count: 0, capacity: UInt32(capacity), depth: UInt32(depth)),
             as: Header.self)
     }
+
+    private static func bytes(for capacity: Int) -> Int { headerBytes + capacity * entryBytes }
 
     init(address: UInt) {
         unsafe base = UnsafeMutableRawPointer(bitPattern: address)!
@@ -48,7 +53,7 @@ struct Segment: Equatable {
 
     /// Lets a pass move the segment; the returned one replaces it.
     func moved(_ pass: inout Defragmentation) -> Segment {
-        let block = unsafe pass.move(base, bytes: Self.headerBytes + capacity * 16)
+        let block = unsafe pass.move(base, bytes: Self.bytes(for: capacity))
         return Segment(address: UInt(bitPattern: block))
     }
 
@@ -57,7 +62,7 @@ struct Segment: Equatable {
     }
 
     /// Heap bytes of the segment.
-    var heapBytes: Int { HeapBlock.bytes(Self.headerBytes + capacity * 16) }
+    var heapBytes: Int { HeapBlock.bytes(Self.bytes(for: capacity)) }
 
     var count: Int { unsafe Int(header.pointee.count) }
     var capacity: Int { unsafe Int(header.pointee.capacity) }
@@ -68,40 +73,59 @@ struct Segment: Equatable {
         nonmutating set { unsafe header.pointee.depth = UInt32(newValue) }
     }
 
-    private var hashes: UnsafeMutablePointer<UInt64> {
-        unsafe (base + Self.headerBytes).assumingMemoryBound(to: UInt64.self)
+    @inline(__always)
+    private func entry(_ index: Int) -> UnsafeMutableRawPointer {
+        unsafe base + (Self.headerBytes &+ index &* Self.entryBytes)
     }
 
-    private var items: UnsafeMutablePointer<UInt> {
-        unsafe (base + Self.headerBytes + capacity * 8).assumingMemoryBound(to: UInt.self)
+    /// The part of a hash that an entry keeps.
+    static func prefix(of hash: UInt64) -> UInt32 { UInt32(hash >> 32) }
+
+    private func uncheckedPrefix(at index: Int) -> UInt32 {
+        unsafe entry(index).loadUnaligned(as: UInt32.self)
     }
 
-    func hash(at index: Int) -> UInt64 {
+    /// The lowest hash that the entry can have.
+    func lowestHash(at index: Int) -> UInt64 {
         invariant(index >= 0 && index < count, "no such entry in the segment")
-        return unsafe hashes[index]
+        return UInt64(uncheckedPrefix(at: index)) << 32
+    }
+
+    /// Whether there is an entry at `index`, which must not be negative, and it has the prefix of `hash`.
+    func hasPrefix(of hash: UInt64, at index: Int) -> Bool {
+        index < count && uncheckedPrefix(at: index) == Self.prefix(of: hash)
     }
 
     func item(at index: Int) -> Item {
         invariant(index >= 0 && index < count, "no such entry in the segment")
-        return Item(address: unsafe items[index])
+        let low = unsafe entry(index).loadUnaligned(fromByteOffset: 4, as: UInt32.self)
+        let high = unsafe entry(index).loadUnaligned(fromByteOffset: 8, as: UInt16.self)
+        return Item(address: UInt(high) << 32 | UInt(low))
     }
 
     func setItem(_ item: Item, at index: Int) {
         invariant(index >= 0 && index < count, "no such entry in the segment")
-        unsafe items[index] = item.address
+        // Linux maps memory higher up only if a process asks for that.
+        invariant(item.address >> 48 == 0, "an address of more than 48 bits")
+        unsafe entry(index).storeBytes(
+            of: UInt32(truncatingIfNeeded: item.address), toByteOffset: 4, as: UInt32.self)
+        unsafe entry(index).storeBytes(
+            of: UInt16(truncatingIfNeeded: item.address >> 32), toByteOffset: 8, as: UInt16.self)
     }
 
-    /// The index of the first entry whose hash is not below `hash`.
+    /// The index of the first entry whose prefix is not below that of `hash`.
     func lowerBound(_ hash: UInt64) -> Int {
-        let count = count
+        let (count, prefix) = (count, Self.prefix(of: hash))
         guard count > 0 else { return 0 }
-        guard count <= 2 * Self.countMax else { return binaryLowerBound(hash) }
-        let hashes = unsafe hashes
+        // The hashes of so large a segment are not uniform.
+        guard count <= 2 * Self.countMax else {
+            return (0..<count).partitionPoint { uncheckedPrefix(at: $0) >= prefix }
+        }
         var index = likelyIndex(of: hash, count)
-        if unsafe hashes[index] < hash {
-            repeat { index += 1 } while unsafe index < count && hashes[index] < hash
+        if uncheckedPrefix(at: index) < prefix {
+            repeat { index += 1 } while index < count && uncheckedPrefix(at: index) < prefix
         } else {
-            while unsafe index > 0 && hashes[index - 1] >= hash { index -= 1 }
+            while index > 0 && uncheckedPrefix(at: index - 1) >= prefix { index -= 1 }
         }
         return index
     }
@@ -111,29 +135,36 @@ struct Segment: Equatable {
         return Int((leading &* UInt64(count)) >> 32)
     }
 
-    /// Where a hash and its item probably are.
+    /// Where the entry for a hash probably is.
     @unsafe
-    func likelyPlace(of hash: UInt64) -> (hash: UnsafeRawPointer, item: UnsafeRawPointer) {
-        let index = likelyIndex(of: hash, count)
-        return unsafe (UnsafeRawPointer(hashes + index), UnsafeRawPointer(items + index))
+    func likelyPlace(of hash: UInt64) -> UnsafeRawPointer {
+        unsafe UnsafeRawPointer(entry(likelyIndex(of: hash, count)))
     }
 
-    /// The same for large segments, whose hashes are not uniform.
-    private func binaryLowerBound(_ hash: UInt64) -> Int {
-        (0..<count).partitionPoint { unsafe hashes[$0] >= hash }
-    }
-
-    /// The index of the key, or the index at which to insert it.
-    func search(_ hash: UInt64, _ key: Span<UInt8>) -> (index: Int, found: Bool) {
+    /// The index of the key; nil if it does not exist.
+    func find(_ hash: UInt64, _ key: Span<UInt8>) -> Int? {
         var index = lowerBound(hash)
-        // Different keys with equal 64-bit hashes are sorted by their bytes.
-        while index < count, unsafe hashes[index] == hash {
+        while hasPrefix(of: hash, at: index) {
             let other = item(at: index)
-            switch ContentOrder.compare(other.key, key) {
-            case .equal: return (index, true)
-            case .after: return (index, false)
-            case .before: index += 1
+            if ContentOrder.equal(other.key, key) { return index }
+            index += 1
+        }
+        return nil
+    }
+
+    /// The index of the first entry that does not come before (hash, key), and whether it has that key.
+    func search(_ hash: UInt64, _ key: Span<UInt8>, _ order: some KeyOrder) -> (
+        index: Int, found: Bool
+    ) {
+        var index = lowerBound(hash)
+        while hasPrefix(of: hash, at: index) {
+            let other = item(at: index)
+            let names = ContentOrder.compare(other.key, key)
+            let otherHash = order.hash(other.key)
+            if otherHash > hash || otherHash == hash && names != .before {
+                return (index, otherHash == hash && names == .equal)
             }
+            index += 1
         }
         return (index, false)
     }
@@ -143,18 +174,15 @@ struct Segment: Equatable {
         let count = count
         invariant(index >= 0 && index <= count, "an entry outside of the segment")
         guard count < capacity else {
-            let wanted = count + count / 2 + 1
+            let wanted = count + count / 4 + 1
             let target = count < Self.countMax ? min(wanted, Self.countMax) : wanted
             return resized(to: target).inserting(item, hash: hash, at: index)
         }
-        let moved = count - index
-        if moved > 0 {
-            unsafe (hashes + index + 1).update(from: hashes + index, count: moved)
-            unsafe (items + index + 1).update(from: items + index, count: moved)
-        }
-        unsafe hashes[index] = hash
-        unsafe items[index] = item.address
+        unsafe entry(index + 1).copyMemory(
+            from: entry(index), byteCount: (count - index) * Self.entryBytes)
+        unsafe entry(index).storeBytes(of: Self.prefix(of: hash), as: UInt32.self)
         unsafe header.pointee.count = UInt32(count + 1)
+        setItem(item, at: index)
         return self
     }
 
@@ -162,10 +190,8 @@ struct Segment: Equatable {
     func removing(at index: Int) -> Segment {
         invariant(index >= 0 && index < count, "no such entry in the segment")
         let rest = count - 1
-        if index < rest {
-            unsafe (hashes + index).update(from: hashes + index + 1, count: rest - index)
-            unsafe (items + index).update(from: items + index + 1, count: rest - index)
-        }
+        unsafe entry(index).copyMemory(
+            from: entry(index + 1), byteCount: (rest - index) * Self.entryBytes)
         unsafe header.pointee.count = UInt32(rest)
         guard capacity > 2 * Self.capacityMin, rest < capacity / 3 else { return self }
         return resized(to: rest + rest / 2)
@@ -184,9 +210,7 @@ struct Segment: Equatable {
         let added = end - start
         let count = count
         invariant(added >= 0 && count + added <= capacity, "entries beyond the capacity")
-        guard added > 0 else { return }
-        unsafe (hashes + count).update(from: other.hashes + start, count: added)
-        unsafe (items + count).update(from: other.items + start, count: added)
+        unsafe entry(count).copyMemory(from: other.entry(start), byteCount: added * Self.entryBytes)
         unsafe header.pointee.count = UInt32(count + added)
     }
 
@@ -196,7 +220,7 @@ struct Segment: Equatable {
         var middle = 0
         // The leading bits are equal and the entries are sorted, so the bit changes from 0 to 1
         // once.
-        while middle < count, hash(at: middle) & bit == 0 { middle += 1 }
+        while middle < count, lowestHash(at: middle) & bit == 0 { middle += 1 }
         func half(_ start: Int, _ end: Int) -> Segment {
             let size = end - start
             let headroom = min(size + size / 4 + 1, Self.countMax)
@@ -232,18 +256,19 @@ struct Segment: Equatable {
     func checkInvariants(prefix: UInt64) {
         invariant(count <= capacity, "more entries than capacity")
         for index in 0..<count {
-            let hash = hash(at: index)
+            let hash = lowestHash(at: index)
             invariant(
                 depth == 0 || hash >> UInt64(64 - depth) == prefix >> UInt64(64 - depth),
                 "a hash in the wrong segment")
             guard index > 0 else { continue }
-            let previous = self.hash(at: index - 1)
-            invariant(previous <= hash, "hashes out of order")
-            let one = item(at: index - 1)
-            let other = item(at: index)
-            invariant(
-                previous < hash || ContentOrder.compare(one.key, other.key) == .before,
-                "keys of one hash out of order")
+            invariant(lowestHash(at: index - 1) <= hash, "hashes out of order")
         }
     }
 }
+
+/// The hash function of content order. Tests choose hashes that collide.
+protocol KeyOrder {
+    func hash(_ key: Span<UInt8>) -> UInt64
+}
+
+extension SipHash: KeyOrder {}

@@ -123,9 +123,10 @@ struct Table: ~Copyable {
 
     /// The place of `key`; nil if it does not exist.
     func find(_ key: Span<UInt8>, hash: UInt64) -> Place? {
-        guard let segment = segment(for: hash) else { return nil }
-        let (index, found) = segment.search(hash, key)
-        return found ? Place(segment: segment, index: index) : nil
+        guard let segment = segment(for: hash), let index = segment.find(hash, key) else {
+            return nil
+        }
+        return Place(segment: segment, index: index)
     }
 
     /// Replaces an item with another one of the same key. The old item may already be freed: only
@@ -134,7 +135,7 @@ struct Table: ~Copyable {
         invariant(root != 0, "a moved item has no table")
         let segment = segment(at: directoryIndex(of: hash))
         var index = segment.lowerBound(hash)
-        while index < segment.count, segment.hash(at: index) == hash {
+        while segment.hasPrefix(of: hash, at: index) {
             if segment.item(at: index) == old {
                 segment.setItem(item, at: index)
                 return
@@ -147,7 +148,7 @@ struct Table: ~Copyable {
     // Change.
 
     /// Adds an item whose key does not exist yet.
-    mutating func insert(_ item: Item, hash: UInt64, _ bytes: inout Int) {
+    mutating func insert(_ item: Item, hash: UInt64, _ order: some KeyOrder, _ bytes: inout Int) {
         if root == 0 {
             let first = Segment(capacity: 0, depth: 0)
             root = first.address
@@ -160,7 +161,7 @@ struct Table: ~Copyable {
             directoryIndex = self.directoryIndex(of: hash)
             segment = self.segment(at: directoryIndex)
         }
-        let (index, found) = segment.search(hash, item.key)
+        let (index, found) = segment.search(hash, item.key, order)
         invariant(!found, "inserted a key twice")
         bytes -= segment.heapBytes
         let changed = segment.inserting(item, hash: hash, at: index)
@@ -174,8 +175,7 @@ struct Table: ~Copyable {
         guard root != 0 else { return nil }
         let directoryIndex = directoryIndex(of: hash)
         let segment = segment(at: directoryIndex)
-        let (index, found) = segment.search(hash, key)
-        guard found else { return nil }
+        guard let index = segment.find(hash, key) else { return nil }
         let item = segment.item(at: index)
         bytes -= segment.heapBytes
         let rest = segment.removing(at: index)
@@ -199,7 +199,7 @@ struct Table: ~Copyable {
         invariant(segment.count > 0, "an empty segment is not split")
         if segment.depth == depth { deepen(&bytes) }
         let span = 1 << (depth - segment.depth)
-        let start = directoryIndex(of: segment.hash(at: 0)) & ~(span - 1)
+        let start = directoryIndex(of: segment.lowestHash(at: 0)) & ~(span - 1)
         bytes -= segment.heapBytes
         let (lower, upper) = segment.split()
         bytes += lower.heapBytes + upper.heapBytes
@@ -323,18 +323,26 @@ struct Table: ~Copyable {
 
     // Order.
 
-    /// Calls `body` with the entries in content order, starting at the first whose hash is not
-    /// below `start`, until it returns false. `body` must not change the table. Returns whether the
+    /// Calls `body` with the items in content order until it returns false. `body` must not change the table. Returns whether the
     /// end was reached.
     @discardableResult
-    func visit(from start: UInt64 = 0, _ body: (UInt64, Item) -> Bool) -> Bool {
+    func visit(_ body: (Item) -> Bool) -> Bool { visit(segment: 0, entry: 0, body) }
+
+    /// The same, starting at the first item whose hash is not below `start`.
+    @discardableResult
+    func visit(from start: UInt64, _ order: some KeyOrder, _ body: (Item) -> Bool) -> Bool {
+        guard let segment = segment(for: start) else { return true }
+        let entry = segment.search(start, Span(), order).index
+        return visit(segment: directoryIndex(of: start), entry: entry, body)
+    }
+
+    private func visit(segment index: Int, entry first: Int, _ body: (Item) -> Bool) -> Bool {
         guard root != 0 else { return true }
-        var index = directoryIndex(of: start)
-        var first = segment(at: index).lowerBound(start)
+        var (index, first) = (index, first)
         while true {
             let segment = segment(at: index)
             for entry in first..<segment.count {
-                guard body(segment.hash(at: entry), segment.item(at: entry)) else { return false }
+                guard body(segment.item(at: entry)) else { return false }
             }
             let span = 1 << (depth - segment.depth)
             index = (index & ~(span - 1)) + span
@@ -344,13 +352,13 @@ struct Table: ~Copyable {
     }
 
     /// The entry at `rank` in content order: O(number of segments).
-    func item(atRank rank: Int) -> (hash: UInt64, item: Item) {
+    func item(atRank rank: Int) -> Item {
         invariant(rank >= 0 && rank < count, "no such rank")
         var rest = rank
         var index = 0
         while true {
             let segment = segment(at: index)
-            if rest < segment.count { return (segment.hash(at: rest), segment.item(at: rest)) }
+            if rest < segment.count { return segment.item(at: rest) }
             rest -= segment.count
             index += 1 << (depth - segment.depth)
         }
@@ -358,31 +366,24 @@ struct Table: ~Copyable {
 
     /// The first entry after (hash, key), whether or not that key exists; for continuing an
     /// iteration.
-    func next(after hash: UInt64, _ key: Span<UInt8>) -> (hash: UInt64, item: Item)? {
+    func next(after hash: UInt64, _ key: Span<UInt8>, _ order: some KeyOrder) -> Item? {
         guard root != 0 else { return nil }
         var index = directoryIndex(of: hash)
-        var (entry, found) = segment(at: index).search(hash, key)
-        if found { entry += 1 }
+        // The key usually still exists, and then no hash must be computed.
+        var entry =
+            segment(at: index).find(hash, key).map { $0 + 1 }
+            ?? segment(at: index).search(hash, key, order).index
         while true {
             let segment = segment(at: index)
             if entry < segment.count {
                 segment.prefetchItems(after: entry)
-                return (segment.hash(at: entry), segment.item(at: entry))
+                return segment.item(at: entry)
             }
             let span = 1 << (depth - segment.depth)
             index = (index & ~(span - 1)) + span
             if index >= directoryCount { return nil }
             entry = 0
         }
-    }
-
-    func first() -> (hash: UInt64, item: Item)? {
-        var first: (hash: UInt64, item: Item)?
-        visit { hash, item in
-            first = (hash, item)
-            return false
-        }
-        return first
     }
 
     /// The result of one step of draining.

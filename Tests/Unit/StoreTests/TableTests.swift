@@ -5,9 +5,17 @@ import Testing
 
 private func keyBytes(_ item: Item) -> [UInt8] { array(item.key) }
 
+/// The hashes that a test has chosen for its keys.
+private struct ChosenOrder: KeyOrder {
+    var hashes: [[UInt8]: UInt64] = [:]
+
+    func hash(_ key: Span<UInt8>) -> UInt64 { hashes[array(key)]! }
+}
+
 /// A table, and a sorted array with the same contents.
 private struct TableModel: ~Copyable {
     var table = Table()
+    var order = ChosenOrder()
     var expected: [(hash: UInt64, key: [UInt8])] = []
     /// The heap bytes according to the table.
     var bytes = 0
@@ -37,7 +45,8 @@ private struct TableModel: ~Copyable {
         } else {
             expected.insert((hash, key), at: index)
             let open = OpenItem(key: key.span, headroom: 0, hasExpiry: false)
-            table.insert(open.item, hash: hash, &bytes)
+            order.hashes[key] = hash
+            table.insert(open.item, hash: hash, order, &bytes)
         }
     }
 
@@ -45,27 +54,31 @@ private struct TableModel: ~Copyable {
         checkStructure()
         expectEqual(table.count, expected.count)
         var keys: [[UInt8]] = []
-        table.visit { _, item in
+        table.visit { item in
             keys.append(keyBytes(item))
             return true
         }
         expectEqual(keys, expected.map(\.key))
         for _ in 0..<20 where !expected.isEmpty {
             let rank = generator.int(below: expected.count)
-            let (hash, item) = table.item(atRank: rank)
-            expectEqual(hash, expected[rank].hash)
+            let (hash, item) = (expected[rank].hash, table.item(atRank: rank))
             expectEqual(keyBytes(item), expected[rank].key)
             let key = expected[rank].key
             let found = table.find(key.span, hash: hash)?.item
             expectEqual(found, item)
             // Also start in the middle.
             var first: [UInt8]?
-            table.visit(from: expected[rank].hash) { _, item in
+            table.visit(from: hash, order) { item in
                 first = keyBytes(item)
                 return false
             }
             let lowest = expected.first { $0.hash == expected[rank].hash }
             expectEqual(first, lowest?.key)
+            // Continue after this key, and after one that is missing right behind it.
+            let next = expected.dropFirst(rank + 1).first?.key
+            for after in [key, key + [0]] {
+                expectEqual(table.next(after: hash, after.span, order).map(keyBytes), next)
+            }
         }
     }
 
@@ -153,8 +166,50 @@ private struct TableModel: ~Copyable {
             let isFound = model.table.find(bytes(key).span, hash: 5) != nil
             #expect(!isFound)
         }
-        let isFound = model.table.find(bytes("b").span, hash: 4) != nil
+        let isFound = model.table.find(bytes("b").span, hash: 5 << 32) != nil
         #expect(!isFound)
         model.clear()
+    }
+}
+
+@Suite struct `An item` {
+    @Test(arguments: [0, 1, 62, 63, 64, 300, 70_000], [false, true])
+    func `keeps its key and value, whatever their lengths`(keyCount: Int, hasExpiry: Bool) {
+        let key = (0..<keyCount).map { UInt8(truncatingIfNeeded: $0) }
+        for count in Array(0...40) + [255, 256, Item.embeddedBytesMax - 1, Item.embeddedBytesMax] {
+            let value = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ 1) }
+            var open = OpenItem(key: key.span, headroom: count, hasExpiry: hasExpiry)
+            #expect(max(8, count)..<max(8, count) + 16 ~= open.item.capacity)
+            if hasExpiry { (open.expiry, open.item.heapIndex) = (-1, Int(UInt32.max)) }
+            (open.item.accessed, open.item.heat) = (.max, Item.heatMax)
+            open.setInteger(.min)
+            expectEqual(open.item.integer, .min)
+            open.setEmbedded(value.span)
+            if hasExpiry { expectEqual(open.expiry, -1) }
+            open = open.rebuilt(headroom: 0, hasExpiry: !hasExpiry)
+            let item = open.item
+            expectEqual(keyBytes(item), key)
+            expectEqual(array(item.embeddedBytes), value)
+            #expect(item.accessed == .max && item.heat == Item.heatMax && !item.isRaw)
+            open.destroy()
+        }
+    }
+
+    @Test func `a key of 16 bytes with a value of 64 takes less than 110 bytes`() {
+        var table = Table()
+        var bytes = 0
+        let order = SipHash(key0: 1, key1: 2)
+        for number in 100_000..<101_000 {
+            let key = Array("key:000000\(number)".utf8)
+            let item = OpenItem(key: key.span, headroom: 64, hasExpiry: false).item
+            table.insert(item, hash: order.hash(key.span), order, &bytes)
+            bytes += item.heapBytes
+        }
+        #expect(bytes < 110 * 1000)
+        var position = Int.max
+        while !table.isUnused {
+            guard case .item(let item) = table.drain(position: &position, &bytes) else { continue }
+            OpenItem(removed: item).destroy()
+        }
     }
 }

@@ -134,7 +134,7 @@ struct ReadBacklog: ~Copyable {
 
     /// Loads the keys of the first reads into the processor's caches. Returns for how many reads, at least 1.
     func prefetchKeys(_ state: inout ReplicatedState) -> Int {
-        let count = min(items.count, KeyPrefetch.keysMax)
+        let count = min(items.count, Keyspace.expectedKeysMax)
         guard count > 1 else { return 1 }
         var start = 0
         for at in 0..<count {
@@ -144,7 +144,7 @@ struct ReadBacklog: ~Copyable {
                 of: bytes.readable.extracting(start..<start + item.length), in: item.database)
             start += item.length
         }
-        state.nextKeys.load(from: state.context.keyspace)
+        state.context.keyspace.prefetchExpected()
         return count
     }
 

@@ -159,8 +159,8 @@ extension ReplicatedState {
                 continue
             }
             for offset in 0..<run.count {
-                if offset % KeyPrefetch.keysMax == 0 {
-                    prefetchKeys(of: min(run.count - offset, KeyPrefetch.keysMax), reader)
+                if offset % Keyspace.expectedKeysMax == 0 {
+                    prefetchKeys(of: min(run.count - offset, Keyspace.expectedKeysMax), reader)
                 }
                 let command = try LoggedCommand(from: &reader)
                 let number = run.first + UInt64(offset)
@@ -191,7 +191,7 @@ extension ReplicatedState {
         for _ in 0..<count {
             guard (try? addNextKey(&reader)) != nil else { break }
         }
-        nextKeys.load(from: context.keyspace)
+        context.keyspace.prefetchExpected()
     }
 
     private mutating func addNextKey(_ reader: inout ByteReader) throws(DecodeError) {
@@ -200,13 +200,12 @@ extension ReplicatedState {
         try addNextKey(of: command.arguments, in: Int(command.database))
     }
 
-    /// Adds the first argument of an encoded command, which usually is its key, to `nextKeys`.
+    /// Adds the first argument of an encoded command, which usually is its key, to the expected keys.
     mutating func addNextKey(of encoded: Span<UInt8>, in database: Int) throws(DecodeError) {
         var arguments = ByteReader(encoded)
         guard try arguments.readCount() > 1 else { return }
         _ = try arguments.readLengthPrefixed()
-        nextKeys.add(
-            try arguments.readLengthPrefixed(), in: database, of: context.keyspace)
+        context.keyspace.expect(try arguments.readLengthPrefixed(), in: database)
     }
 
     private mutating func apply(

@@ -52,7 +52,6 @@ public struct ReplicatedState: ~Copyable {
     public internal(set) var failure: String?
     /// Scratch space for decoding commands. It holds nothing between commands.
     var arguments = ArgumentDecoder()
-    var nextKeys = KeyPrefetch()
     var sampler = AffinitySampler()
     /// The waiters of the entry that is being applied.
     var present = PresentWaiters()

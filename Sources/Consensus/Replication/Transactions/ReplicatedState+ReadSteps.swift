@@ -91,9 +91,9 @@ extension ReplicatedState {
 
     private mutating func prefetchKeys(of command: Request, _ spec: CommandSpec) {
         spec.keys.forEachKey(of: command) {
-            nextKeys.add(command[$0], in: context.database, of: context.keyspace)
+            context.keyspace.expect(command[$0], in: context.database)
         }
-        nextKeys.load(from: context.keyspace)
+        context.keyspace.prefetchExpected()
     }
 
     private mutating func execute(

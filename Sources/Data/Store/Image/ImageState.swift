@@ -264,14 +264,14 @@ struct ImageState: ~Copyable {
 
     /// The first key after the cursor, which may be one that did not exist; nil at the end. Skips
     /// empty databases and blocks of empty slots.
-    mutating func next(in databases: borrowing DatabaseArray) -> Next? {
+    mutating func next(in databases: borrowing DatabaseArray, _ order: SipHash) -> Next? {
         let kept = firstKept()
         while cursor.database < Keyspace.databaseCount {
             let number = cursor.database
             let stored =
                 isFlushed & 1 << UInt16(number) == 0
-                ? Self.firstStored(in: databases[place(ofDatabase: number)], cursor)
-                : Self.firstStored(in: flushed[number], cursor)
+                ? Self.firstStored(in: databases[place(ofDatabase: number)], cursor, order)
+                : Self.firstStored(in: flushed[number], cursor, order)
             if let kept, kept.site.database == number {
                 guard let stored, precedes(stored, kept) else { return kept }
                 return stored
@@ -291,24 +291,24 @@ struct ImageState: ~Copyable {
     }
 
     private static func firstStored(
-        in database: borrowing Database, _ cursor: borrowing Cursor
+        in database: borrowing Database, _ cursor: borrowing Cursor, _ order: SipHash
     ) -> Next? {
-        let entry: (hash: UInt64, item: Item)?
+        let item: Item?
         var slot = cursor.slot
         if cursor.hasKey,
             let next = database.next(
-                inSlot: slot, after: cursor.hash, cursor.key.readable)
+                inSlot: slot, after: cursor.hash, cursor.key.readable, order)
         {
-            entry = next
+            item = next
         } else {
             let start = cursor.hasKey ? slot + 1 : slot
             guard let occupied = database.firstOccupied(from: start) else { return nil }
             slot = occupied
-            entry = database.next(inSlot: slot, after: nil, Span())
+            item = database.next(inSlot: slot, after: nil, Span(), order)
         }
-        guard let entry else { return nil }
-        let site = Keyspace.Site(database: cursor.database, slot: slot, hash: entry.hash)
-        return Next(site: site, item: entry.item, isKept: false)
+        guard let item else { return nil }
+        let site = Keyspace.Site(database: cursor.database, slot: slot, hash: order.hash(item.key))
+        return Next(site: site, item: item, isKept: false)
     }
 
     private func firstKept() -> Next? {
@@ -368,7 +368,10 @@ struct ImageState: ~Copyable {
 
     /// Whether a key's value can be written without waiting for the disk. If not, it is requested, together with those
     /// of the following keys.
-    func prepare(_ item: Item, at site: Keyspace.Site, in databases: borrowing DatabaseArray)
+    func prepare(
+        _ item: Item, at site: Keyspace.Site, in databases: borrowing DatabaseArray,
+        _ order: SipHash
+    )
         -> Bool
     {
         guard !item.isResident else { return true }
@@ -376,15 +379,16 @@ struct ImageState: ~Copyable {
         if tier.isLoading(stored) { return false }
         if tier.request(stored, inBackground: true) { return true }
         if isFlushed & 1 << UInt16(site.database) == 0 {
-            readAhead(in: databases[place(ofDatabase: site.database)], from: site, tier)
+            readAhead(in: databases[place(ofDatabase: site.database)], from: site, order, tier)
         } else {
-            readAhead(in: flushed[site.database], from: site, tier)
+            readAhead(in: flushed[site.database], from: site, order, tier)
         }
         return false
     }
 
     private func readAhead(
-        in database: borrowing Database, from start: Keyspace.Site, _ tier: ColdTier
+        in database: borrowing Database, from start: Keyspace.Site, _ order: SipHash,
+        _ tier: ColdTier
     ) {
         var (keys, bytes) = (0, 0)
         func request(_ item: Item?) -> Bool {
@@ -398,9 +402,12 @@ struct ImageState: ~Copyable {
         var end = Self.prefix(Keyspace.Site(database: start.database, slot: 0x3fff, hash: .max))
         var next = database.firstOccupied(from: start.slot)
         while let slot = next {
-            let goesOn = database.visit(slot: slot, from: slot == start.slot ? start.hash : 0) {
-                if request($1) { return true }
-                end = Self.prefix(Keyspace.Site(database: start.database, slot: slot, hash: $0))
+            let goesOn = database.visit(
+                slot: slot, from: slot == start.slot ? start.hash : 0, order
+            ) {
+                if request($0) { return true }
+                end = Self.prefix(
+                    Keyspace.Site(database: start.database, slot: slot, hash: order.hash($0.key)))
                 return false
             }
             next = goesOn ? database.firstOccupied(from: slot + 1) : nil

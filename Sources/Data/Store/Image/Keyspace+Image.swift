@@ -29,13 +29,14 @@ extension Keyspace {
         core.state.image.writer.writeHeader(&bytes)
         core.state.image.awaitsValue = false
         while bytes.count < limit {
-            guard let next = core.state.image.next(in: core.state.databases) else {
+            guard let next = core.state.image.next(in: core.state.databases, order) else {
                 core.state.image.writer.writeEnd(&bytes, from: start)
                 core.endImage()
                 return true
             }
             if let item = next.item {
-                guard core.state.image.prepare(item, at: next.site, in: core.state.databases) else {
+                guard core.state.image.prepare(item, at: next.site, in: core.state.databases, order)
+                else {
                     core.state.image.awaitsValue = true
                     break
                 }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Tiering
 
 /// One turn's share of moving values out of memory, by the generalized CLOCK algorithm (Smith, 1978): each use of a key
@@ -69,15 +70,15 @@ extension Keyspace {
             var next = Site(database: hand.database, slot: slot + 1, hash: 0)
             var expected = 0
             core.state.databases[hand.database].visit(
-                slot: slot, from: slot == hand.slot ? hand.hash : 0
-            ) { hash, item in
+                slot: slot, from: slot == hand.slot ? hand.hash : 0, order
+            ) { item in
                 guard victims.count < Self.victimsMax, sweep.visits > 0, expected < sweep.bytes
                 else {
-                    (next.slot, next.hash) = (slot, hash)
+                    (next.slot, next.hash) = (slot, order.hash(item.key))
                     return false
                 }
                 guard sweep.visit(item, tier.limits.valueBytes) else { return true }
-                victims.append((hash, item))
+                victims.append((order.hash(item.key), item))
                 expected += item.heapBytes
                 return true
             }
