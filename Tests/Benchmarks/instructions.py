@@ -23,7 +23,7 @@ from .tables import SWAP
 ROUNDS, KEYS, VALUE = 12, 1000, "x" * 64
 # callgrind slows a node down about fifty times. That must cause no elections, timeouts or entries in the slow log.
 SLOW_NODE = ("election-timeout 3000", "heartbeat-interval 1000", "request-timeout 60000", "disk-stall-limit 60000",
-             "slowlog-log-slower-than -1")
+             "slowlog-log-slower-than -1", "io-threads 1")
 # Each takes a key, and returns a request.
 REQUESTS = {
     "set": lambda key: encoded("SET", key, VALUE),

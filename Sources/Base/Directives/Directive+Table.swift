@@ -129,7 +129,7 @@ extension Directive {
                     throw ValueError("a name without blanks is needed")
                 }
             }),
-        .integer("io-threads", \.ioThreads, 1...128, .atStart),
+        .integer("io-threads", \.ioThreads, 0...128, .atStart),
         .integer("tcp-backlog", \.tcpBacklog, 1...65535, .atStart),
         .integer("tcp-keepalive", \.tcpKeepaliveSeconds, 0...Int(Int32.max), .atRunTime),
         .integer("timeout", \.timeoutSeconds, 0...Int(Int32.max), .atRunTime),

@@ -75,8 +75,8 @@ public struct Configuration: Sendable, Equatable {
     public var preferredEndpoint = EndpointType.ip
     /// `http-port`: where the HTTP gateway listens; empty for none.
     public var httpPorts: [Int] = []
-    /// `io-threads`: the threads that serve clients, including the loop thread.
-    public var ioThreads = 1
+    /// `io-threads`: the threads that serve clients, including the loop thread; 0 to follow the available cores.
+    public var ioThreads = 0
     /// `tcp-backlog`: the number of connections that may wait to be accepted.
     public var tcpBacklog = 511
     /// `tcp-keepalive`: seconds between probes; 0 sends none.

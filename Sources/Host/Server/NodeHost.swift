@@ -344,7 +344,8 @@ public final class NodeHost {
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.clientsMax = DescriptorLimit.clientsMax(
-            ioThreads: engine.configuration.ioThreads, engine: engine.configuration.storage.engine)
+            ioThreads: clients.ioPolicy.threads, engine: engine.configuration.storage.engine)
+        facts.ioThreads = clients.ioPolicy.threads
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes

@@ -258,7 +258,7 @@ extension NodeHost {
     ) -> Configuration {
         var configuration = configuration
         switch DescriptorLimit.ensureCapacity(
-            forClients: configuration.maxclients, ioThreads: configuration.ioThreads,
+            forClients: configuration.maxclients, ioThreads: IOThreadPolicy(configuration).threads,
             engine: configuration.storage.engine)
         {
         case .sufficient: break

@@ -59,3 +59,6 @@ private func nameCurrentThread(_ name: String) {
     _ = write(descriptor, text, text.count)
     close(descriptor)
 }
+
+/// The number of processors that this process may run on.
+public func availableProcessors() -> Int { Int(uv_available_parallelism()) }

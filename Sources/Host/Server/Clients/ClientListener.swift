@@ -34,6 +34,7 @@ final class ClientListener {
     private var connections: [(any ClientConnection)?] = []
     /// Empty with `io-threads 1`.
     private var threads: [IOThread] = []
+    let ioPolicy: IOThreadPolicy
     private var sessionCount = 0
     private let lingering = LingeringSockets()
     /// Set once the node has begun to exit.
@@ -43,7 +44,8 @@ final class ClientListener {
     {
         self.host = host
         self.listeners = listeners
-        for number in 1..<host.engine.configuration.ioThreads {
+        ioPolicy = IOThreadPolicy(host.engine.configuration)
+        for number in 1..<ioPolicy.threads {
             threads.append(try IOThread(host, name: "skein-io-\(number)"))
         }
         for (port, listener) in listeners {
@@ -68,7 +70,8 @@ final class ClientListener {
         let origin = ClientOrigin(
             port: port, address: address, local: stream.localAddress?.description ?? "",
             descriptor: stream.descriptor)
-        let thread = threads.min { $0.connectionCount < $1.connectionCount }
+        let isDirect = sessionCount + handshaking.count < ioPolicy.directConnections
+        let thread = isDirect ? nil : threads.min { $0.connectionCount < $1.connectionCount }
         let connection: any ClientConnection =
             thread?.adopt(stream, from: origin) ?? DirectConnection(host, origin, stream)
         // The engine's copy, because CONFIG SET may have changed it.
@@ -139,7 +142,7 @@ final class ClientListener {
         guard lingering.count > 0 else { return true }
         let configuration = host.engine.configuration
         let limit = DescriptorLimit.clientsMax(
-            ioThreads: configuration.ioThreads, engine: configuration.storage.engine)
+            ioThreads: ioPolicy.threads, engine: configuration.storage.engine)
         // At the limit itself, the engine may still make space by evicting a client without a login.
         return sessionCount + lingering.count <= limit
     }

@@ -8,6 +8,28 @@ enum ControlGroup {
         hierarchies().compactMap { limit(of: $0.group, below: $0.root, $0.limitFile) }.min()
     }
 
+    /// The lowest CPU quota of the group and its ancestors, in cores; nil if there is none.
+    static func cpuLimit() -> Double? {
+        let lines = ((try? TextFile.read("/proc/self/cgroup")) ?? "").split(separator: "\n")
+        return lines.flatMap { line -> [Double] in
+            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+            guard fields.count == 3,
+                fields[1].isEmpty || fields[1].split(separator: ",").contains("cpu")
+            else { return [] }
+            // The quota and the period, in one file or in two. Without a quota, the first is "max" or -1.
+            let (root, files) =
+                fields[1].isEmpty
+                ? ("/sys/fs/cgroup", ["cpu.max"])
+                : ("/sys/fs/cgroup/cpu", ["cpu.cfs_quota_us", "cpu.cfs_period_us"])
+            return ancestry(of: String(fields[2])).compactMap { path in
+                let numbers = files.compactMap { try? TextFile.read("\(root)\(path)/\($0)") }
+                    .flatMap { $0.split(whereSeparator: \.isWhitespace) }.compactMap { Double($0) }
+                return numbers.count == 2 && numbers.allSatisfy { $0 > 0 }
+                    ? numbers[0] / numbers[1] : nil
+            }
+        }.min()
+    }
+
     /// The bytes that the group's processes use, without cached files.
     static func usedMemory() -> Int? {
         hierarchies().compactMap { each in
@@ -42,17 +64,17 @@ enum ControlGroup {
     }
 
     private static func limit(of group: String, below root: String, _ file: String) -> Int? {
-        var path = group == "/" ? "" : group
-        var least: Int?
-        while true {
-            if let text = try? TextFile.read("\(root)\(path)/\(file)"),
-                let limit = Int(text.split(separator: "\n").first ?? "")
-            {
-                least = min(least ?? limit, limit)
+        ancestry(of: group).compactMap { path in
+            (try? TextFile.read("\(root)\(path)/\(file)")).flatMap {
+                Int($0.split(separator: "\n").first ?? "")
             }
-            guard let slash = path.lastIndex(of: "/") else { return least }
-            path = String(path[..<slash])
-        }
+        }.min()
+    }
+
+    /// The paths from a group up to the root, which is empty.
+    private static func ancestry(of group: String) -> [String] {
+        let names = group.split(separator: "/")
+        return (0...names.count).map { names.prefix($0).map { "/" + $0 }.joined() }
     }
 }
 

@@ -107,7 +107,7 @@ enum InfoReport {
             "uptime_in_seconds:\(uptime)", "uptime_in_days:\(uptime / 86_400)", "hz:10",
             "configured_hz:10", "executable:\(host.executable)",
             "config_file:\(host.configurationFile)",
-            "io_threads_active:\(engine.context.configuration.ioThreads > 1 ? 1 : 0)",
+            "io_threads_active:\(engine.context.diagnostics.host.ioThreads > 1 ? 1 : 0)",
             "encryption_at_rest:\(engine.context.configuration.encryptionKeyFile.isEmpty ? 0 : 1)",
             "settings_version:\(engine.membership.map?.settings.version ?? 0)",
         ]

@@ -12,6 +12,8 @@ public struct HostFacts: Sendable {
     public var system = ""
     /// The most clients that the process's open-file limit allows; 0 when unknown.
     public var clientsMax = 0
+    /// The threads that serve clients, including the loop thread.
+    public var ioThreads = 1
     public var configurationFile = ""
     /// Resident memory of the process in bytes, now and at its peak.
     public var residentBytes = 0
