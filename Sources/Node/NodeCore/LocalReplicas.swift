@@ -58,9 +58,17 @@ extension LocalReplicas {
         return voters + readers.map { NodeID($0) }.filter { !voters.contains($0) }
     }
 
+    /// Whether this node has a replica of the group that is no witness.
+    public func hasKeys(of group: GroupID) -> Bool { contains(group) && !self[group].isWitness }
+
+    /// Whether this node's replica can serve the group's reads as a follower.
+    public func servesFollowerReads(of group: GroupID) -> Bool {
+        keeps(group) && self[group].servesFollowerReads
+    }
+
     /// Whether this node holds the group's keys, and its replica is not moving.
     public func keeps(_ group: GroupID) -> Bool {
-        contains(group) && !self[group].isWitness && !self[group].isMoving
+        hasKeys(of: group) && !self[group].isMoving
     }
 
     /// How far a follower's log reaches, counting the entries that are merely on their way to it.

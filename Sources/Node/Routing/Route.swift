@@ -12,10 +12,11 @@ internal import Settings
 public struct Route: ~Copyable {
     public private(set) var writes = CommandQueue()
     private(set) var reads = CommandQueue(1)
-    /// Reads that this node's own replica serves as a follower, or `sharing.partner` if there is one.
-    var followerReads = CommandQueue(2)
-    var sharing = ReadSharing()
-    var near = NearReads()
+    /// Linearizable reads for this node's own replica as a follower, or for its partner.
+    var followerReads = ReplicaReads(2)
+    /// Stale reads for the nearest other replica.
+    var nearReads = ReplicaReads(3)
+    var readPressure = ReadPressure()
     /// The last read that came to `reads` from another queue. It may be older than a fence whose marks it is behind.
     private var lastRequeuedRead: UInt64 = 0
     /// Reads that this node's replica executes between writes (`PlacedReads`), with the numbers it assigned to them.
@@ -30,10 +31,7 @@ public struct Route: ~Copyable {
     private(set) var retryAt: Instant?
     /// Refusals since the last reply, for exponential backoff. Counted only if this node has no replica.
     private var refusals = 0
-    /// Partially received long replies: to a write, to a read of either queue, and to a blocked client.
-    private var partialWriteReply = PartialReply()
-    private var partialReadReply = PartialReply()
-    private var partialPartnerReply = PartialReply()
+    /// The pieces of a long reply to a blocked client.
     private var partialWaiterReply = PartialReply()
 
     /// After a split or a merge, the former owners of the group's slots to which this node still has older commands in flight.
@@ -45,16 +43,50 @@ public struct Route: ~Copyable {
     /// The number of writes without a reply, including those that timed out but may still take effect.
     public var writesOutstanding: Int { writes.count + largeCommands.indices.count }
 
-    /// Bytes of partially received long replies.
-    var partialReplyBytes: Int {
-        partialWriteReply.byteCount + partialReadReply.byteCount + partialWaiterReply.byteCount
-            + partialPartnerReply.byteCount + near.partialReply.byteCount
+    /// The commands of a queue. Placed reads and waiters are kept elsewhere.
+    subscript(queue: OriginQueue) -> CommandQueue {
+        @inline(__always) _read {
+            switch queue {
+            case .writes: yield writes
+            case .reads: yield reads
+            case .followerReads: yield followerReads.queue
+            case .nearReads: yield nearReads.queue
+            case .placedReads, .waiters: invariantFailed("placed reads and waiters have no queue")
+            }
+        }
+        @inline(__always) _modify {
+            switch queue {
+            case .writes: yield &writes
+            case .reads: yield &reads
+            case .followerReads: yield &followerReads.queue
+            case .nearReads: yield &nearReads.queue
+            case .placedReads, .waiters: invariantFailed("placed reads and waiters have no queue")
+            }
+        }
     }
 
-    /// Bytes of all queued commands.
-    public var byteCount: Int {
-        writes.byteCount + reads.byteCount + followerReads.byteCount + near.queue.byteCount
+    /// `followerReads` or `nearReads`.
+    subscript(replica queue: OriginQueue) -> ReplicaReads {
+        @inline(__always) _read {
+            if queue == .nearReads { yield nearReads } else { yield followerReads }
+        }
+        @inline(__always) _modify {
+            if queue == .nearReads { yield &nearReads } else { yield &followerReads }
+        }
     }
+
+    /// Adds up a quantity of the four queues.
+    @inline(__always)
+    private func sum(_ quantity: (borrowing CommandQueue) -> Int) -> Int {
+        quantity(writes) + quantity(reads) + quantity(followerReads.queue)
+            + quantity(nearReads.queue)
+    }
+
+    /// Bytes of partially received long replies.
+    var partialReplyBytes: Int { sum { $0.partialReply.byteCount } + partialWaiterReply.byteCount }
+
+    /// Bytes of all queued commands.
+    public var byteCount: Int { sum { $0.byteCount } }
 
     /// Whether another command may be queued.
     ///
@@ -70,9 +102,7 @@ public struct Route: ~Copyable {
     ) -> Bool {
         let limit = context.limits.queueBytes - placedReadBytes
         // Completed commands behind a pending one have a limit of their own, and waiting would not free them.
-        let byteCount =
-            byteCount - writes.overtakenBytes - reads.overtakenBytes - followerReads.overtakenBytes
-            - near.queue.overtakenBytes
+        let byteCount = sum { $0.byteCount - $0.overtakenBytes }
         guard isPipelined, context.configuration.queueWaitLimit == .seconds(0) else {
             let wasOvertaken = blockedSince.map { $0 <= progressAt } ?? false
             return byteCount < limit + (wasOvertaken ? max(limit / 8, 1 << 10) : 0)
@@ -87,17 +117,12 @@ public struct Route: ~Copyable {
 
     /// How long a command that is queued now would wait: see `CommandQueue.expectedWait`.
     public func expectedWait(_ queue: OriginQueue, without own: Int, now: Instant) -> Interval? {
-        switch queue {
-        case .writes, .placedReads: writes.expectedWait(without: own, now: now)
-        case .reads: reads.expectedWait(without: own, now: now)
-        case .followerReads: followerReads.expectedWait(without: own, now: now)
-        case .nearReads: near.queue.expectedWait(without: own, now: now)
-        case .waiters: nil
-        }
+        guard queue != .waiters else { return nil }
+        return self[queue == .placedReads ? .writes : queue].expectedWait(without: own, now: now)
     }
 
     /// Whether anything is ready to be sent.
-    var hasUnsent: Bool { hasUnsentCommands || hasUnsentPieces || followerReads.unsent > 0 }
+    var hasUnsent: Bool { hasUnsentCommands || hasUnsentPieces || followerReads.queue.unsent > 0 }
 
     /// Whether commands are ready to be sent to the leader.
     var hasUnsentCommands: Bool {
@@ -108,13 +133,12 @@ public struct Route: ~Copyable {
 
     /// Whether there is nothing to send or retransmit.
     var isIdle: Bool {
-        writes.isEmpty && reads.isEmpty && followerReads.isEmpty && largeCommands.isEmpty
-            && !blocked.hasNews && near.queue.isEmpty
+        sum { $0.count } == 0 && largeCommands.isEmpty && !blocked.hasNews
     }
 
     /// Whether commands wait for something that does not touch this route, such as a link's window, the WAL or another route.
     var needsTurns: Bool {
-        hasUnsent || !near.queue.isEmpty || !placedReads.isEmpty || !fences.isEmpty
+        hasUnsent || !nearReads.queue.isEmpty || !placedReads.isEmpty || !fences.isEmpty
             || retryAt != nil
     }
 
@@ -129,8 +153,10 @@ public struct Route: ~Copyable {
         var oldest: Instant?
         if let since = writes.awaitedInVainSince { oldest = since }
         if let since = reads.awaitedInVainSince { oldest = min(oldest ?? since, since) }
-        if let since = followerReads.awaitedInVainSince { oldest = min(oldest ?? since, since) }
-        if let since = near.queue.awaitedInVainSince { oldest = min(oldest ?? since, since) }
+        if let since = followerReads.queue.awaitedInVainSince {
+            oldest = min(oldest ?? since, since)
+        }
+        if let since = nearReads.queue.awaitedInVainSince { oldest = min(oldest ?? since, since) }
         if let since = largeCommands.oldestProgress { oldest = min(oldest ?? since, since) }
         return oldest
     }
@@ -146,11 +172,11 @@ public struct Route: ~Copyable {
             isStuck = true
         }
         if reads.restartIfStuck(forReads, now: now) {
-            partialReadReply.removeAll()
+            reads.partialReply.removeAll()
             isStuck = true
         }
-        if followerReads.restartIfStuck(forReads, now: now) {
-            partialPartnerReply.removeAll()
+        if followerReads.queue.restartIfStuck(forReads, now: now) {
+            followerReads.queue.partialReply.removeAll()
             isStuck = true
         }
         if largeCommands.restartStuck(timeout: timeout, atMost: forWrites.longest, now: now) {
@@ -168,26 +194,10 @@ public struct Route: ~Copyable {
         flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16 = 0, session: SessionID,
         ticket: UInt32, after previous: UInt64 = 0, command: UInt16, now: Instant
     ) -> UInt64 {
-        switch queue {
-        case .writes:
-            return writes.append(
-                request, kind, flags: flags, database: database, slotsEnd: slotsEnd,
-                session: session, ticket: ticket, after: previous, command: command, now: now)
-        case .reads:
-            return reads.append(
-                request, kind, flags: flags, database: database, slotsEnd: slotsEnd,
-                session: session,
-                ticket: ticket, after: previous, command: command, now: now)
-        case .followerReads:
-            return followerReads.append(
-                request, kind, flags: flags, database: database, session: session, ticket: ticket,
-                after: previous, command: command, now: now)
-        case .nearReads:
-            return near.queue.append(
-                request, kind, flags: flags, database: database, session: session, ticket: ticket,
-                after: previous, command: command, now: now)
-        case .placedReads, .waiters: invariantFailed("the replica queues placed reads, and waiters")
-        }
+        self[queue].append(
+            request, kind, flags: flags, database: database,
+            slotsEnd: queue == .writes || queue == .reads ? slotsEnd : 0, session: session,
+            ticket: ticket, after: previous, command: command, now: now)
     }
 
     /// Records a read that this node's replica holds until a write follows.
@@ -220,43 +230,22 @@ public struct Route: ~Copyable {
             isStalled = true
             return reads.giveUp().item
         }
-        if let since = followerReads.awaitedInVainSince, since <= limit {
-            return followerReads.giveUp().item
+        if let since = followerReads.queue.awaitedInVainSince, since <= limit {
+            return followerReads.queue.giveUp().item
         }
-        if let since = near.queue.awaitedInVainSince, since <= limit {
-            return near.queue.giveUp().item
+        if let since = nearReads.queue.awaitedInVainSince, since <= limit {
+            return nearReads.queue.giveUp().item
         }
         return nil
     }
 
     // MARK: Sending
 
-    /// Moves the next unsent commands of a queue into `output`: see `CommandQueue.takeRun`.
-    mutating func takeRun(
-        _ queue: OriginQueue, origin: Origin, limit: Int, into output: inout ByteBuffer
-    ) -> Bool {
-        switch queue {
-        case .writes: return writes.takeRun(origin: origin, limit: limit, into: &output)
-        case .reads: return reads.takeRun(origin: origin, limit: limit, into: &output)
-        case .followerReads:
-            return followerReads.takeRun(origin: origin, limit: limit, into: &output)
-        case .nearReads: return near.queue.takeRun(origin: origin, limit: limit, into: &output)
-        case .placedReads, .waiters: invariantFailed("placed reads are not sent, nor waiters")
-        }
-    }
-
     /// Removes and returns the reads that this node's replica was to serve. Called when the replica is gone.
     public mutating func takeReplicaReads(now: Instant) -> [CommandQueue.Item] {
         let placed = placedReads.map(\.item)
         placedReads.removeAll()
-        return placed + followerReads.withdraw(now: now) { _ in true }.map(\.item)
-    }
-
-    /// Sends follower reads to another node from now on. None may be in flight to the former partner.
-    mutating func changePartner(to partner: NodeID?, now: Instant) {
-        sharing.partner = partner
-        followerReads.restart(now: now)
-        partialPartnerReply.removeAll()
+        return placed + followerReads.queue.withdraw(now: now) { _ in true }.map(\.item)
     }
 
     /// Sets the current leader. If it has changed, all pending commands are retransmitted.
@@ -270,7 +259,7 @@ public struct Route: ~Copyable {
     mutating func restart(now: Instant) {
         blocked.restart()
         partialWaiterReply.removeAll()
-        partialWriteReply.removeAll()
+        writes.partialReply.removeAll()
         refusals = 0
         restartCommands(now: now)
     }
@@ -279,9 +268,9 @@ public struct Route: ~Copyable {
         retryAt = nil
         writes.restart(now: now)
         reads.restart(now: now)
-        followerReads.restart(now: now)
-        partialReadReply.removeAll()
-        partialPartnerReply.removeAll()
+        followerReads.queue.restart(now: now)
+        reads.partialReply.removeAll()
+        followerReads.queue.partialReply.removeAll()
         largeCommands.restart()
     }
 
@@ -311,8 +300,8 @@ public struct Route: ~Copyable {
 
     /// The queue of the reads that a `readReply` frame with this stream replies to.
     public func queue(ofReadStream stream: UInt64) -> OriginQueue {
-        if near.queue.owns(stream: stream) { return .nearReads }
-        return followerReads.owns(stream: stream) ? .followerReads : .reads
+        if nearReads.queue.owns(stream: stream) { return .nearReads }
+        return followerReads.queue.owns(stream: stream) ? .followerReads : .reads
     }
 
     /// Whether a peer's reply to a command is wanted: see `CommandQueue.wants`.
@@ -321,14 +310,14 @@ public struct Route: ~Copyable {
     ) throws(DecodeError) -> Bool {
         switch queue {
         case .writes: return try writes.wantsReply(to: sequence, stream: nil)
-        case .nearReads:
-            guard stream == near.queue.stream else { return false }
-            return try near.queue.wantsReply(to: sequence, stream: stream)
         case .waiters:
             guard blocked.isKnown(sequence) else { throw .invalid("waiter of a reply") }
             return blocked.awaits(sequence)
-        case .followerReads: return try followerReads.wantsReply(to: sequence, stream: stream)
-        default: return try reads.wantsReply(to: sequence, stream: stream)
+        case .followerReads, .nearReads:
+            // An earlier stream may have gone to another replica, which is ahead of the current one.
+            guard stream == self[queue].stream else { return false }
+            return try self[queue].wantsReply(to: sequence, stream: stream)
+        case .reads, .placedReads: return try reads.wantsReply(to: sequence, stream: stream)
         }
     }
 
@@ -337,33 +326,16 @@ public struct Route: ~Copyable {
     mutating func add(
         _ piece: borrowing ReplyRecord, to queue: OriginQueue, from link: LinkID, now: Instant
     ) -> Bool {
-        switch queue {
-        case .writes:
-            guard partialWriteReply.add(piece, from: link) else { return false }
-            writes.replyProgressed(now: now)
-        case .waiters: return partialWaiterReply.add(piece, from: link)
-        case .followerReads:
-            guard partialPartnerReply.add(piece, from: link) else { return false }
-            followerReads.replyProgressed(now: now)
-        case .nearReads:
-            guard near.partialReply.add(piece, from: link) else { return false }
-            near.queue.replyProgressed(now: now)
-        default:
-            guard partialReadReply.add(piece, from: link) else { return false }
-            reads.replyProgressed(now: now)
-        }
+        guard queue != .waiters else { return partialWaiterReply.add(piece, from: link) }
+        guard self[queue].partialReply.add(piece, from: link) else { return false }
+        self[queue].replyProgressed(now: now)
         return true
     }
 
     /// Takes the whole long reply, after its last piece.
     public mutating func takeReply(_ queue: OriginQueue) -> ByteBuffer {
-        switch queue {
-        case .writes: partialWriteReply.take()
-        case .waiters: partialWaiterReply.take()
-        case .followerReads: partialPartnerReply.take()
-        case .nearReads: near.partialReply.take()
-        default: partialReadReply.take()
-        }
+        guard queue != .waiters else { return partialWaiterReply.take() }
+        return self[queue].partialReply.take()
     }
 
     /// Marks a command as replied to and returns it; nil if the reply is a duplicate.
@@ -378,9 +350,8 @@ public struct Route: ~Copyable {
             let item = writes.respond(sequence, waitLimit: waitLimit, now: now)
             largeCommands.replied(sequence, floor: writes.floor)
             return item
-        case .reads: return reads.respond(sequence, waitLimit: waitLimit, now: now)
-        case .followerReads: return followerReads.respond(sequence, waitLimit: waitLimit, now: now)
-        case .nearReads: return near.queue.respond(sequence, waitLimit: waitLimit, now: now)
+        case .reads, .followerReads, .nearReads:
+            return self[queue].respond(sequence, waitLimit: waitLimit, now: now)
         case .placedReads: return takePlacedRead(sequence)
         case .waiters:
             guard let client = blocked.respond(sequence) else { return nil }
@@ -405,15 +376,15 @@ public struct Route: ~Copyable {
 
     var marks: Marks {
         Marks(
-            writes: writes.next, reads: reads.next, followerReads: followerReads.next,
-            nearReads: near.queue.next, placedReads: placedReads.last?.number ?? 0)
+            writes: writes.next, reads: reads.next, followerReads: followerReads.queue.next,
+            nearReads: nearReads.queue.next, placedReads: placedReads.last?.number ?? 0)
     }
 
     /// Whether every command before `marks` has its reply.
     func isPast(_ marks: Marks) -> Bool {
         writes.floor >= marks.writes && reads.floor >= marks.reads
-            && followerReads.floor >= marks.followerReads && reads.floor > lastRequeuedRead
-            && near.queue.floor >= marks.nearReads
+            && followerReads.queue.floor >= marks.followerReads && reads.floor > lastRequeuedRead
+            && nearReads.queue.floor >= marks.nearReads
             && placedReads.first.map { $0.number > marks.placedReads } ?? true
     }
 
@@ -432,8 +403,8 @@ public struct Route: ~Copyable {
     /// The oldest read of any queue that has no reply.
     public var oldestRead: (sequence: UInt64, queue: OriginQueue)? {
         if !reads.isEmpty { return (reads.floor, .reads) }
-        if !near.queue.isEmpty { return (near.queue.floor, .nearReads) }
-        return followerReads.isEmpty ? nil : (followerReads.floor, .followerReads)
+        if !nearReads.queue.isEmpty { return (nearReads.queue.floor, .nearReads) }
+        return followerReads.queue.isEmpty ? nil : (followerReads.queue.floor, .followerReads)
     }
 
     /// A copy of a pending command, encoded as in a run, and the session that waits for it. Nil for placed reads, whose
@@ -442,10 +413,7 @@ public struct Route: ~Copyable {
         session: SessionID, bytes: [UInt8]
     )? {
         switch queue {
-        case .writes: writes.copy(sequence)
-        case .reads: reads.copy(sequence)
-        case .followerReads: followerReads.copy(sequence)
-        case .nearReads: near.queue.copy(sequence)
+        case .writes, .reads, .followerReads, .nearReads: self[queue].copy(sequence)
         case .waiters: blocked[sequence].map { ($0.session, $0.bytes) }
         case .placedReads: nil
         }
@@ -456,12 +424,8 @@ public struct Route: ~Copyable {
         _ queue: OriginQueue, _ sequence: UInt64, if isWanted: (CommandQueue.Item) -> Bool,
         _ body: (CommandQueue.Item, Span<UInt8>) -> Void
     ) {
-        switch queue {
-        case .writes: writes.lend(sequence, if: isWanted, body)
-        case .reads: reads.lend(sequence, if: isWanted, body)
-        case .followerReads: followerReads.lend(sequence, if: isWanted, body)
-        case .nearReads: near.queue.lend(sequence, if: isWanted, body)
-        case .waiters, .placedReads: break
+        if queue != .waiters, queue != .placedReads {
+            self[queue].lend(sequence, if: isWanted, body)
         }
     }
 
@@ -472,17 +436,10 @@ public struct Route: ~Copyable {
         after previous: UInt64, flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16,
         arguments: [UInt8]
     ) -> UInt64 {
-        switch queue {
-        case .writes:
-            return writes.append(
-                item, kind, after: previous, flags: flags, database: database, slotsEnd: slotsEnd,
-                arguments: arguments)
-        default:
-            lastRequeuedRead = reads.next
-            return reads.append(
-                item, kind, after: previous, flags: flags, database: database, slotsEnd: slotsEnd,
-                arguments: arguments)
-        }
+        if queue != .writes { lastRequeuedRead = reads.next }
+        return self[queue == .writes ? .writes : .reads].append(
+            item, kind, after: previous, flags: flags, database: database, slotsEnd: slotsEnd,
+            arguments: arguments)
     }
 
     // MARK: Large commands
@@ -512,8 +469,8 @@ public struct Route: ~Copyable {
     func countAwaited(_ counts: inout [SessionID: Int]) {
         writes.countAwaited(&counts)
         reads.countAwaited(&counts)
-        followerReads.countAwaited(&counts)
-        near.queue.countAwaited(&counts)
+        followerReads.queue.countAwaited(&counts)
+        nearReads.queue.countAwaited(&counts)
         blocked.countAwaited(&counts)
         for read in placedReads { counts[read.item.session, default: 0] += 1 }
         for position in largeCommands.indices {
@@ -523,19 +480,17 @@ public struct Route: ~Copyable {
 
     func checkInvariants() {
         invariant(
-            writes.stream != reads.stream && reads.stream != followerReads.stream
-                && followerReads.stream != writes.stream,
+            writes.stream != reads.stream && reads.stream != followerReads.queue.stream
+                && followerReads.queue.stream != writes.stream,
             "a refusal of one stream would be taken for another's")
-        let hasSent = writes.hasSent || reads.hasSent || followerReads.hasSent
+        let hasSent = writes.hasSent || reads.hasSent || followerReads.queue.hasSent
         invariant(target != nil || !hasSent, "commands were sent to no leader")
         invariant(retryAt == nil || !hasSent, "commands were sent before it was time")
         writes.checkInvariants()
         reads.checkInvariants()
-        followerReads.checkInvariants()
-        near.checkInvariants()
-        partialWriteReply.checkInvariants()
-        partialReadReply.checkInvariants()
-        partialPartnerReply.checkInvariants()
+        followerReads.queue.checkInvariants()
+        nearReads.queue.checkInvariants()
+        invariant(nearReads.hasDemands, "a stale read without its demand")
         largeCommands.checkInvariants()
         blocked.checkInvariants()
         partialWaiterReply.checkInvariants()

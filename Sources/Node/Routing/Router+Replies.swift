@@ -35,9 +35,7 @@ extension Router {
         }
         guard record.status == .piece || record.offset > 0 else { return .whole }
         // A former leader may still be sending replies, whose pieces must not mix with the current leader's.
-        let sender =
-            queue == .followerReads ? routes[group].sharing.partner : routes[group].target?.node
-        guard sender == peer || queue == .nearReads,
+        guard routes[group].target?.node == peer || queue == .followerReads || queue == .nearReads,
             routes[group].add(record, to: queue, from: link, now: context.now.boot),
             record.status != .piece
         else { return .nothing }
@@ -55,19 +53,16 @@ extension Router {
         _ context: borrowing NodeContext
     ) throws(DecodeError) {
         let refused = try ForwardRefusedFrame(from: &reader)
-        if refused.stream == routes[group].near.queue.stream {
-            routes[group].near.hasFailed = true
-            return
-        }
-        if routes[group].sharing.partner != nil,
-            refused.stream == routes[group].followerReads.stream
+        for queue in [OriginQueue.followerReads, .nearReads]
+        where routes[group][replica: queue].node != nil
+            && refused.stream == routes[group][queue].stream
         {
-            return routes[group].sharing.pause(context)
+            return routes[group][replica: queue].hasFailed = true
         }
         guard routes[group].target?.term == refused.term,
             refused.stream == routes[group].writes.stream
                 || refused.stream == routes[group].reads.stream
-                || refused.stream == routes[group].followerReads.stream
+                || refused.stream == routes[group].followerReads.queue.stream
         else { return }
         retry(group, replicas, context)
     }

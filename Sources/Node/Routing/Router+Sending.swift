@@ -17,9 +17,11 @@ extension Router {
         routes[group].address(intake.replicas.leadership(of: group, context), now: context.now.boot)
         if !routes[group].fences.isEmpty { endFences(of: group) }
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return }
-        reviewSharing(group, intake.replicas, &context)
-        if !routes[group].near.queue.isEmpty || routes[group].near.hasFailed {
-            routeNearReads(group, intake.replicas, &peers, &context)
+        if routes[group].followerReads.needsRouting {
+            routeReplicaReads(.followerReads, of: group, intake.replicas, &peers, &context)
+        }
+        if routes[group].nearReads.needsRouting {
+            routeReplicaReads(.nearReads, of: group, intake.replicas, &peers, &context)
         }
         guard routes[group].maySend(now: context.now.boot) else { return }
         if !routes[group].largeCommands.isEmpty { finishLargeCommands(group, context) }
@@ -31,9 +33,7 @@ extension Router {
             routeHere(group, backpressure, &intake, context)
             return
         }
-        if let partner = routes[group].sharing.partner {
-            forwardReads(of: group, toPartner: partner, term: target.term, &peers, context)
-        } else if isHere {
+        if isHere, routes[group].followerReads.node == nil {
             takeReads(group, .followerReads, &intake, context)
         }
         if peers.isLinked(target.node) { forward(group, to: target, &peers, context) }
@@ -90,8 +90,8 @@ extension Router {
             hasCapacityHere(group, intake.replicas)
         {
             var run = scratch.take()
-            _ = routes[group].takeRun(
-                .writes, origin: context.origin, limit: context.limits.batchBytes, into: &run)
+            _ = routes[group][.writes].takeRun(
+                origin: context.origin, limit: context.limits.batchBytes, into: &run)
             isRefused = !intake.add(
                 in: group, run: run.readable, queuedAt: queuedAt,
                 hasScripts: routes[group].writes.mayHaveScripts, context)
@@ -138,8 +138,8 @@ extension Router {
     ) {
         guard routes[group].hasUnsent else { return }
         var run = scratch.take()
-        while routes[group].takeRun(
-            queue, origin: context.origin, limit: context.limits.batchBytes, into: &run)
+        while routes[group][queue].takeRun(
+            origin: context.origin, limit: context.limits.batchBytes, into: &run)
         {
             intake.add(in: group, reads: run.readable, queue, now: context.now.boot)
             run.removeAll(keepingCapacityUpTo: 1 << 20)
@@ -263,13 +263,12 @@ extension Router {
         let isRead = queue == .reads
         let header = ForwardHeader(
             group: group.raw, term: target.term,
-            stream: isRead ? routes[group].reads.stream : routes[group].writes.stream,
-            position: isRead ? routes[group].reads.position : routes[group].writes.position)
+            stream: routes[group][queue].stream, position: routes[group][queue].position)
         let origin = context.origin
         let batchBytes = context.limits.batchBytes
         peers.send(isRead ? .forwardRead : .forward, to: target.node, in: .client) {
             header.encode(into: &$0)
-            _ = routes[group].takeRun(queue, origin: origin, limit: batchBytes, into: &$0)
+            _ = routes[group][queue].takeRun(origin: origin, limit: batchBytes, into: &$0)
         }
     }
 
@@ -284,7 +283,7 @@ extension Router {
         else { return }
         let (number, wantsTime) = intake.requestReadIndex(in: group, now: context.now.boot)
         let request = ReadIndexFrame(
-            term: target.term, stream: routes[group].followerReads.stream, number: number,
+            term: target.term, stream: routes[group].followerReads.queue.stream, number: number,
             wantsTime: wantsTime)
         peers.send(request, of: group, to: target.node)
     }
@@ -299,7 +298,11 @@ extension Router {
     ) -> Bool {
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return false }
         for group in routes.due {
-            if nearReplicaWithCapacity(group, peers) != nil { return true }
+            if nodeWithCapacity(for: .nearReads, of: group, peers) != nil
+                || nodeWithCapacity(for: .followerReads, of: group, peers) != nil
+            {
+                return true
+            }
             guard routes[group].retryAt == nil else { continue }
             if replicas.contains(group), !readsToRelease(group, atMost: 1, replicas).isEmpty {
                 return true
@@ -321,7 +324,7 @@ extension Router {
     ) -> Bool {
         guard replicas.contains(group), replicas[group].isLeader, context.cluster.clockOffset != nil
         else { return false }
-        if routes[group].reads.unsent > 0 || routes[group].followerReads.unsent > 0
+        if routes[group].reads.unsent > 0 || routes[group].followerReads.queue.unsent > 0
             || routes[group].blocked.hasNews
         {
             return true
@@ -334,9 +337,8 @@ extension Router {
     }
 
     private func mayForward(_ group: GroupID, to peer: NodeID, _ peers: borrowing Peers) -> Bool {
-        if routes[group].followerReads.unsent > 0,
-            peers.queuedBytes(in: .client, to: routes[group].sharing.partner ?? peer)
-                < Self.linkQueueBytes
+        if routes[group].followerReads.queue.unsent > 0, routes[group].followerReads.node == nil,
+            peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
         {
             return true
         }

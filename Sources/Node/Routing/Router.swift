@@ -94,11 +94,10 @@ public struct Router: ~Copyable {
     /// The link to a peer came up or went down: retransmits all commands that are pending at that peer.
     public mutating func linkChanged(_ peer: NodeID, _ context: borrowing NodeContext) {
         busyNotices.forget(peer)
-        for group in routes.ids where routes[group].near.replica.chosen?.node == peer {
-            routes[group].near.hasFailed = true
-        }
-        for group in routes.ids where routes[group].sharing.partner == peer {
-            routes[group].sharing.pause(context)
+        for queue in [OriginQueue.followerReads, .nearReads] {
+            for group in routes.ids where routes[group][replica: queue].node == peer {
+                routes[group][replica: queue].hasFailed = true
+            }
         }
         for group in routes.ids where routes[group].target?.node == peer {
             routes[group].restart(now: context.now.boot)

@@ -9,7 +9,7 @@ internal import Slots
 internal import Store
 
 /// The replicas' side of follower reads: read indexes, the reads of nodes without a replica, and their metering.
-/// `Router+FollowerReads` has the origins' side.
+/// `Router+ReplicaReads` has the origins' side.
 extension Groups {
     /// Takes a `readIndex` frame.
     public mutating func receiveIndexRequests(

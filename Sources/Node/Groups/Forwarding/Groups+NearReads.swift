@@ -8,7 +8,7 @@ internal import Raft
 internal import Replication
 
 /// The replica's side of stale reads from other nodes. Each is executed or declined on arrival, so none waits for a leader.
-/// `Router+NearReads` has the origins' side.
+/// `Router+ReplicaReads` has the origins' side.
 extension Groups {
     /// Takes a `nearRead` frame.
     mutating func receiveNearReads(

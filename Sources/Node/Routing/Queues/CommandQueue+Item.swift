@@ -14,7 +14,7 @@ extension CommandQueue {
         public internal(set) var command: UInt16
         /// The reply has arrived; the item stays queued behind earlier commands that are still pending.
         var hasReply = false
-        /// A follower read that any replica may serve, so that it can be recalled.
+        /// A read that any replica may serve, so that it can be recalled.
         var isShared = false
         /// The distance back to the session's previous command; 0 if that command already had its reply when this one
         /// was queued.

@@ -22,9 +22,12 @@ internal import Replication
 ///    whether held or queued.
 /// 4. Held commands are older than all queued ones.
 public struct CommandQueue: ~Copyable {
+    /// Otherwise `Route`'s subscripts would yield a copy, in a coroutine frame on the heap.
+    private let addressOnly = AddressOnly()
     private var items = Deque<Item>()
     private var bytes = ByteBuffer()
     private var held = HeldCommands()
+    var partialReply = PartialReply()
     /// The commands that need no reply any more. Its floor is the oldest one without a reply.
     private var replied = NumberSet()
     /// The position of the first range that the next run names, if there are too many for one run.
@@ -515,6 +518,7 @@ public struct CommandQueue: ~Copyable {
                 || (givenUp.values.max() == lastGivenUp && lastGivenUp >= replied.floor),
             "abandoned commands that have their replies")
         rate.checkInvariants()
+        partialReply.checkInvariants()
         held.checkInvariants(before: head)
     }
 }

@@ -163,7 +163,8 @@ extension Router {
                 }
             case .read(let bytes, let group, let round, let suitsFollower):
                 if takesCommands(group, reads.replicas, context) {
-                    let queue = suitsFollower ? queueForStep(of: group, context) : .reads
+                    let queue =
+                        suitsFollower ? queueForStep(of: group, reads.replicas, context) : .reads
                     append(step: bytes, to: queue, of: group, round: round, context)
                     if queue == .followerReads { shareLastRead(of: group, &context) }
                 } else {

@@ -108,7 +108,7 @@ extension Dispatcher {
         // The next near replica may be behind the last one.
         guard !spec.traits.contains(.monotonic),
             encodedArgumentsCount(of: request) <= context.limits.inlineCommandBytes,
-            router.hasNearReplica(of: group, reads.replicas, context)
+            router.hasRemoteReplica(for: .nearReads, of: group, reads.replicas, context)
         else { return nil }
         if let step = append(&session, request, spec, to: .nearReads, group, &router, &context) {
             return step
@@ -192,11 +192,10 @@ extension Dispatcher {
         _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> Step {
         if spec.script != nil { session.readsByScripts = true }
-        let isHere = spec.script == nil && readsHere(session, group, router, replicas)
+        let isHere = spec.script == nil && readsHere(session, group, replicas)
         let isFree = spec.script == nil && !isHere && mayShareRead(session, group)
-        let queue =
-            isHere || isFree && router.sharesReads(of: group, replicas, context)
-            ? OriginQueue.followerReads : .reads
+        var queue = isHere ? OriginQueue.followerReads : .reads
+        if isFree, router.sharesReads(of: group, replicas, context) { queue = .followerReads }
         if let step = append(&session, request, spec, to: queue, group, &router, &context) {
             return step
         }
@@ -384,11 +383,10 @@ extension Dispatcher {
 
     /// Whether the session has asked for this node's own replica, and that can serve it.
     private func readsHere(
-        _ session: borrowing Session, _ group: GroupID, _ router: borrowing Router,
-        _ replicas: borrowing LocalReplicas
+        _ session: borrowing Session, _ group: GroupID, _ replicas: borrowing LocalReplicas
     ) -> Bool {
         (session.wantsFollowerReads || session.consistency.level != .linearizable)
-            && router.mayReadHere(group, replicas)
+            && replicas.servesFollowerReads(of: group)
     }
 
     /// Whether the session's next read may go to any replica. A pipeline drains before it changes queues, so one that mixes

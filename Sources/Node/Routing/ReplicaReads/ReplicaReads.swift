@@ -2,20 +2,29 @@ internal import Bytes
 internal import DequeModule
 internal import NodeCore
 internal import PeerProtocol
+internal import Raft
 internal import Replication
 
-/// A route's stale reads that another node's replica is to serve: see `Router+NearReads`.
-struct NearReads: ~Copyable {
-    var queue = CommandQueue(3)
-    var partialReply = PartialReply()
-    var replica = NearestReplica()
+/// A route's reads that a replica serves in place of the leader: see `Router+ReplicaReads`.
+struct ReplicaReads: ~Copyable {
+    var queue: CommandQueue
+    var remote = NearestReplica()
     /// The sessions of which the replica has declined a read in this turn.
     var declined: Set<SessionID> = []
     /// The replica has refused the stream, lost its link or fallen behind in this turn.
     var hasFailed = false
-    /// The demands of the queue's newest reads, at least from its floor on.
+    /// Until when the last failure counts as recent.
+    var failedUntil = Instant(nanoseconds: .min)
+    /// For stale reads, the demands of the queue's newest reads, at least from its floor on.
     private var demands = Deque<ReadDemand>()
     private var restartedAt = Instant(nanoseconds: .min)
+
+    /// - Parameter place: see `CommandQueue.init`.
+    init(_ place: UInt64) { queue = CommandQueue(place) }
+
+    /// The other node that serves the reads; nil if there is none.
+    var node: NodeID? { remote.chosen?.node }
+    var needsRouting: Bool { !queue.isEmpty || hasFailed }
 
     /// Since when the current replica has made no progress with the oldest read.
     var stalledSince: Instant? { queue.awaitedInVainSince.map { max($0, restartedAt) } }
@@ -29,7 +38,7 @@ struct NearReads: ~Copyable {
     /// Sends all pending reads again, and ignores the replies to earlier copies.
     mutating func restart(now: Instant) {
         queue.restart(now: now)
-        partialReply.removeAll()
+        queue.partialReply.removeAll()
         declined.removeAll()
         hasFailed = false
         restartedAt = now
@@ -45,9 +54,6 @@ struct NearReads: ~Copyable {
         for at in first..<first + header.count { demands[at].encode(into: &output) }
     }
 
-    func checkInvariants() {
-        queue.checkInvariants()
-        partialReply.checkInvariants()
-        invariant(demands.count >= queue.next - queue.floor, "a stale read without its demand")
-    }
+    /// Whether each pending read has its demand.
+    var hasDemands: Bool { demands.count >= queue.next - queue.floor }
 }

@@ -2,7 +2,7 @@ internal import Bytes
 internal import NodeCore
 internal import Raft
 
-/// Chooses the replica for a route's stale reads.
+/// Chooses the other node that serves a route's `ReplicaReads`.
 struct NearestReplica {
     struct Candidate {
         let node: NodeID
@@ -12,7 +12,7 @@ struct NearestReplica {
     /// How often the choice is made again, to follow the map, the round trips and the peers' health.
     private static let reviewInterval = Interval.milliseconds(100)
 
-    /// Nil if the reads take the path of linearizable ones.
+    /// Nil if there is no candidate.
     private(set) var chosen: Candidate?
     /// Replicas that have failed lately. They are chosen only if there is no other.
     private var avoided: [(node: NodeID, until: Instant)] = []
