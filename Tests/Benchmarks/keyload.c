@@ -1,10 +1,11 @@
 // A closed-loop load of GETs and SETs. redis-benchmark has neither skewed nor sequential keys, and cannot follow a write with
 // WAIT. Python would be the bottleneck.
 //
-//   keyload PORT CLIENTS SECONDS zipf|uniform|scan FIRST COUNT READ_PERCENT VALUE_BYTES PIPELINE set|script|wait
+//   keyload PORT CLIENTS SECONDS zipf|uniform|scan FIRST COUNT READ_PERCENT VALUE_BYTES PIPELINE set|script|wait [FIRST_SLOT LAST_SLOT]
 //
 // Keys are big:NUMBER, and must exist. A scan ends after its last key. A client sends PIPELINE reads or writes at once. A write is a
-// SET, or a script that also returns the old value. With `wait`, each pipeline of SETs then waits for one replica.
+// SET, or a script that also returns the old value. With `wait`, each pipeline of SETs then waits for one replica. With slots,
+// only the keys in those hash slots are used.
 // Prints the requests, the seconds, and p50 and p99 of a pipeline in microseconds.
 #include <arpa/inet.h>
 #include <math.h>
@@ -38,7 +39,7 @@ static struct reply ok = {"+OK\r\n", 5}, replicated = {":", 4}, value;
 static const char *order;
 static char write_start[OVERHEAD_BYTES] = "*3\r\n$3\r\nSET\r\n";
 static int has_script, has_wait;
-static long first, count, read_percent, value_bytes, pipeline, scanned;
+static long first, count, read_percent, value_bytes, pipeline, scanned, first_slot, last_slot = 16383;
 static double *cumulative;
 static char *noise;
 static long histogram[MICROSECONDS_MAX + 1];
@@ -67,12 +68,32 @@ static long next_key(void) {
     return low * 2654435761 % count;
 }
 
+// CRC-16/XMODEM, as in the specification of Redis Cluster.
+static long slot_of(long number) {
+    char name[32];
+    unsigned short crc = 0;
+    for (int at = 0, length = sprintf(name, "big:%012ld", number); at < length; at++) {
+        crc ^= name[at] << 8;
+        for (int bit = 0; bit < 8; bit++) crc = crc & 0x8000 ? crc << 1 ^ 0x1021 : crc << 1;
+    }
+    return crc % 16384;
+}
+
+static long next_own_key(void) {
+    for (;;) {
+        long number = first + next_key();
+        if (last_slot - first_slot == 16383) return number;
+        long slot = slot_of(number);
+        if (first_slot <= slot && slot <= last_slot) return number;
+    }
+}
+
 static void send_request(struct client *client) {
     static char request[PIPELINE_BYTES_MAX + OVERHEAD_BYTES];
     int is_read = lrand48() % 100 < read_percent;
     long length = 0;
     for (long number = 0; number < pipeline; number++) {
-        length += sprintf(request + length, "%s$16\r\nbig:%012ld\r\n", is_read ? "*2\r\n$3\r\nGET\r\n" : write_start, first + next_key());
+        length += sprintf(request + length, "%s$16\r\nbig:%012ld\r\n", is_read ? "*2\r\n$3\r\nGET\r\n" : write_start, next_own_key());
         if (is_read) continue;
         length += sprintf(request + length, "%s", value.start);
         memcpy(request + length, noise + lrand48() % (NOISE_BYTES - value_bytes), value_bytes);
@@ -110,7 +131,8 @@ static long percentile(long total, double share) {
 }
 
 int main(int argc, char **argv) {
-    if (argc != 11) fail("wrong arguments");
+    if (argc != 11 && argc != 13) fail("wrong arguments");
+    if (argc == 13) first_slot = atol(argv[11]), last_slot = atol(argv[12]);
     long clients = atol(argv[2]), done = 0;
     order = argv[4], first = atol(argv[5]), count = atol(argv[6]), read_percent = atol(argv[7]), value_bytes = atol(argv[8]);
     pipeline = atol(argv[9]), has_script = !strcmp(argv[10], "script"), has_wait = !strcmp(argv[10], "wait");

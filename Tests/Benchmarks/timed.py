@@ -29,12 +29,14 @@ def fill_keys(port):
 
 class Workload(NamedTuple):
     """`command` is sent by redis-benchmark. With a `request` of several commands, whose reply has `lines` lines, it only
-    names the one to count. `clients` are for all nodes together; None leaves the number to the caller."""
+    names the one to count. `clients` are for all nodes together; None leaves the number to the caller. A `start(cleanup, clients,
+    errors)` replaces redis-benchmark, and returns the processes that it has started."""
     command: list
     pipeline: int = 1
     clients: int = None
     request: bytes = None
     lines: int = 0
+    start: object = None
 
 
 @contextlib.contextmanager
@@ -49,7 +51,7 @@ def running(workload, ports, clients):
         return
     with contextlib.ExitStack() as cleanup:
         errors = cleanup.enter_context(tempfile.TemporaryFile("w+"))
-        processes = [
+        processes = workload.start(cleanup, clients, errors) if workload.start else [
             spawn(cleanup, "redis-benchmark", "-p", str(port), "-c", str(len(range(number, clients, len(ports)))),
                   "-P", str(workload.pipeline), "-r", str(KEYS), "-n", "2000000000", "--csv", *workload.command,
                   stdout=subprocess.DEVNULL, stderr=errors)

@@ -138,6 +138,7 @@ extension Directive {
 
     private static let redirects: [Directive] = [
         .integer("redirect-port", \.redirectPort, 0...65535, .atStart),
+        .choice("redirect-to", \.redirectTo, .clusterWide),
         .flag("cross-slot", \.crossSlot, .clusterWide),
         .text(
             "cluster-announce-ip", \.announced.ip, .atRunTime,

@@ -67,6 +67,8 @@ public struct Configuration: Sendable, Equatable {
     public var clusterPort = 0
     /// `redirect-port`: for clients of Redis Cluster; 0 to accept none.
     public var redirectPort = 0
+    /// `redirect-to`: which nodes these are told to use.
+    public var redirectTo = RedirectTargets.leaders
     /// `cross-slot`: whether these may name keys of several slots in one command.
     public var crossSlot = false
     /// `cluster-announce-...`: where clients of Redis Cluster reach this node, if not where it listens.
@@ -260,6 +262,11 @@ public enum DebugAccess: String, CaseIterable, Sendable {
 /// does not wait for the replies: those for the same group, or all.
 public enum PipelineOrder: String, CaseIterable, Sendable {
     case group, strict
+}
+
+/// The masters that clients of Redis Cluster see: each group's leader, or all its replicas near the leader.
+public enum RedirectTargets: String, CaseIterable, Sendable {
+    case leaders, replicas
 }
 
 /// When followers execute linearizable reads: while their leader is busy, always, or never.

@@ -1,5 +1,4 @@
 internal import Bytes
-public import Cluster
 public import NodeCore
 internal import Raft
 internal import Slots
@@ -18,22 +17,19 @@ public struct ClusterScans {
 
     public init() {}
 
-    /// The first group at or after a position in the map that this master lists; nil if the scan is complete.
-    public mutating func nextGroup(
-        from position: Int, in map: ClusterMap, _ replicas: borrowing LocalReplicas,
-        _ context: borrowing NodeContext
-    ) -> ClusterMap.Group? {
-        let own = ClusterTopology(replicas, context).master.groups
+    /// The first part from this one on that this master lists; nil if the scan is complete.
+    public mutating func nextPart(
+        from position: Int, in topology: ClusterTopology, _ context: borrowing NodeContext
+    ) -> ClusterTopology.Part? {
+        let own = topology.master.slots
         let now = context.now.boot
         if position == 0 {
             ends = ends.filter { $0.value > now }
-            for slots in own.compactMap({ map.group($0.raw)?.slots }) {
-                ends[slots] = now + Self.longest
-            }
+            for slots in own { ends[slots] = now + Self.longest }
         }
-        return map.groups[position...].first { group in
-            own.contains(GroupID(group.id))
-                || ends.contains { $0.value > now && $0.key.overlaps(group.slots) }
+        return topology.parts[position...].first { part in
+            own.contains { $0.overlaps(part.slots) }
+                || ends.contains { $0.value > now && $0.key.overlaps(part.slots) }
         }
     }
 }

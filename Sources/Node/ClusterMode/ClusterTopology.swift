@@ -10,6 +10,7 @@ public import Slots
 ///
 /// Clients assume that a node is either a master or a replica of one master. So a node that leads a group is a master,
 /// whatever other replicas it hosts. Any other node is shown as the replica of one master whose groups it replicates.
+/// With `redirect-to replicas`, a group has several masters, each for a part of its slots.
 public struct ClusterTopology {
     public struct Node {
         public let number: NodeID
@@ -17,7 +18,7 @@ public struct ClusterTopology {
         public let id: String
         public let address: RedirectAddress
         public let isLinked: Bool
-        /// The slots of the groups that it leads, with adjacent ranges merged.
+        /// The slots that it is the master of, with adjacent ranges merged.
         public internal(set) var slots: [SlotRange] = []
         public internal(set) var groups: [GroupID] = []
         /// The index of its master in `nodes`; nil for a master.
@@ -32,6 +33,15 @@ public struct ClusterTopology {
         let nodes: [Int]
     }
 
+    /// The slots of a group that have one master, as an index into `nodes`.
+    public struct Part {
+        public let group: GroupID
+        public let slots: SlotRange
+        let master: Int
+    }
+
+    /// In the order of their slots.
+    public private(set) var parts: [Part] = []
     public private(set) var nodes: [Node] = []
     private(set) var rows: [Row] = []
     /// The indices of `nodes` in the order in which they are listed.
@@ -83,7 +93,9 @@ public struct ClusterTopology {
                 replicas.leader(of: group.id, context)
                 ?? group.parent.flatMap { replicas.leader(of: $0, context) }
             if leader != nil { ledSlots += group.slots.count }
-            lead(group.id, group.slots, replicas, context)
+            for (slots, master) in Redirects.parts(of: group.id, group.slots, replicas, context) {
+                assign(slots, of: group.id, to: master, replicas)
+            }
         }
         for at in nodes.indices where nodes[at].groups.isEmpty {
             let number = nodes[at].number
@@ -91,19 +103,20 @@ public struct ClusterTopology {
             // Spread replicas over the masters, identically on all nodes.
             guard !held.isEmpty else { continue }
             let group = groups[held[Int(number.raw) % held.count]].id
-            nodes[at].master = nodes.firstIndex { $0.groups.contains(group) }
+            let masters = parts.filter { $0.group == group }.map(\.master)
+            if !masters.isEmpty { nodes[at].master = masters[Int(number.raw) % masters.count] }
         }
         for (group, holders) in zip(groups, holders) {
-            addRow(group.id, group.slots, holders)
+            for part in parts where part.group == group.id { addRow(part, holders) }
         }
     }
 
-    private mutating func lead(
-        _ group: GroupID, _ slots: SlotRange, _ replicas: borrowing LocalReplicas,
-        _ context: borrowing NodeContext
+    private mutating func assign(
+        _ slots: SlotRange, of group: GroupID, to number: NodeID,
+        _ replicas: borrowing LocalReplicas
     ) {
-        let number = Redirects.master(of: group, replicas, context)
         guard let at = nodes.firstIndex(where: { $0.number == number }) else { return }
+        parts.append(Part(group: group, slots: slots, master: at))
         nodes[at].groups.append(group)
         if replicas.contains(group) {
             nodes[at].epoch = max(nodes[at].epoch, replicas[group].core.term)
@@ -116,8 +129,8 @@ public struct ClusterTopology {
     }
 
     /// Redis leaves out replicas that are down, and so does this.
-    private mutating func addRow(_ group: GroupID, _ slots: SlotRange, _ holders: [NodeID]) {
-        guard let master = nodes.firstIndex(where: { $0.groups.contains(group) }) else { return }
+    private mutating func addRow(_ part: Part, _ holders: [NodeID]) {
+        let (master, slots) = (part.master, part.slots)
         let replicas = nearestFirst.filter {
             nodes[$0].master == master && nodes[$0].isLinked && nodes[$0].address.port != 0
                 && holders.contains(nodes[$0].number)

@@ -5,12 +5,13 @@ public import NodeCore
 internal import PeerProtocol
 public import RESP
 public import Raft
+internal import Replication
 public import Routing
 internal import Settings
 public import Slots
 
 /// Clients of `redirect-port` send each command to the leader of the group that owns its keys. Any other node replies
-/// MOVED instead of forwarding.
+/// MOVED instead of forwarding. With `redirect-to replicas`, the group's voters divide its slots among them, and each accepts all of them.
 ///
 /// A node still forwards while it has no redirect target: there is no leader, no link to it, or the leader has no
 /// redirect port. So these clients also see a failover as a pause rather than as errors. But a node that is isolated redirects
@@ -54,12 +55,33 @@ public enum Redirects {
             followerReads && spec.flags.contains(.readonly)
             && replicas.contains(group) && !context.configuration.witness
         if !readsHere, let leader = replicas.leader(of: group, context), leader != context.id,
-            isNamed(leader, context)
+            let master = redirectTarget(for: slot, in: group, leader: leader, replicas, context)
         {
-            return .refused(redirect(slot, to: leader, secure: secure, context))
+            return .refused(redirect(slot, to: master, secure: secure, context))
         }
         if let refusal = refusalOfDatabase(request) { return .refused("\(refusal)") }
         return .here(group)
+    }
+
+    /// Where a node that does not lead sends a client; nil if it forwards the command instead.
+    private static func redirectTarget(
+        for slot: HashSlot, in group: GroupID, leader: NodeID, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> NodeID? {
+        guard usesReplicas(context) else { return isNamed(leader, context) ? leader : nil }
+        if replicas.hasKeys(of: group), replicas[group].core.members.isVoter(context.id) {
+            return nil
+        }
+        guard let slots = context.map?.group(group.raw)?.slots else { return nil }
+        let part = parts(of: group, slots, replicas, context).first { $0.slots.contains(slot) }
+        return part.flatMap {
+            $0.master != context.id && isNamed($0.master, context) ? $0.master : nil
+        }
+    }
+
+    /// Whether `redirect-to replicas` is in force. It needs `Feed.Verb.count`, which came with cluster version 7.
+    public static func usesReplicas(_ context: borrowing NodeContext) -> Bool {
+        context.configuration.redirectTo == .replicas && context.cluster.clusterVersion >= 7
     }
 
     /// The MOVED error with which a removed node redirects a client to one of the group's last known replicas. Nil if
@@ -156,9 +178,32 @@ public enum Redirects {
         return address
     }
 
-    /// The node advertised as a group's master. All nodes agree once their views converge. If the leader is not a valid
+    /// How a group's slots are advertised, in ascending order. All nodes agree once their views converge.
+    static func parts(
+        of group: GroupID, _ slots: SlotRange, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> [(slots: SlotRange, master: NodeID)] {
+        let first = master(of: group, replicas, context)
+        guard usesReplicas(context), nodeBeyondPartition(for: group, replicas, context) == nil
+        else {
+            return [(slots, first)]
+        }
+        let masters = replicas.holders(of: group, context).filter {
+            isNamed($0, context) && context.reaches($0) && context.shareRegion($0, first)
+                && !($0 == context.id ? context.liveness.isLoading : context.liveness.isLoading($0))
+        }.prefix(slots.count)
+        guard !masters.isEmpty else { return [(slots, first)] }
+        func border(_ at: Int) -> UInt16 {
+            slots.first.raw + UInt16(slots.count * at / masters.count)
+        }
+        return masters.enumerated().map { at, master in
+            (SlotRange(HashSlot(border(at)), HashSlot(border(at + 1) - 1)), master)
+        }
+    }
+
+    /// The node advertised as a group's only master. If the leader is not a valid
     /// redirect target, it is a node that forwards or waits.
-    static func master(
+    private static func master(
         of group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> NodeID {
         if let node = nodeBeyondPartition(for: group, replicas, context) { return node }

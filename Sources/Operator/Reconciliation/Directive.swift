@@ -71,6 +71,7 @@ public struct Directive: Hashable, Sendable {
         "placement-overrides": "",
         "read-regions": "",
         "read-replicas": "0",
+        "redirect-to": "leaders",
         "region-compression": "yes",
         "replica-move-rate": "64mb",
         "replication-factor": "3",

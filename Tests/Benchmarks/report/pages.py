@@ -99,14 +99,14 @@ def circumstances(report):
 
 def growth(comparisons, sizes):
     def cell(servers):
-        return bold(times(value := ratio(servers, "three nodes")), round(value, 2) < 1) if servers else ""
+        return bold(times(value := ratio(servers, list(servers)[-1])), round(value, 2) < 1) if servers else ""
 
     labels = max(comparisons.values(), key=len)
-    rows = [[label, number(median([each for loads in comparisons.values() if label in loads for each in loads[label]["three nodes"]])),
+    rows = [[label, number(median([each for loads in comparisons.values() if label in loads for each in list(loads[label].values())[-1]])),
              *(cell(loads.get(label)) for loads in comparisons.values())] for label in labels]
     busy = ["%.0f %%" % (100 * max(median(servers["grown"], "busy") for servers in loads.values())) for loads in comparisons.values()]
     return "Each node has %g of a core, and each cluster about %d MB of values.\n\n" % (sizes["cores"], sizes["growth_megabytes"]) + table(
-        ["", "3 nodes, requests/s", *("%s nodes" % size for size in comparisons)], [*rows, ["the whole machine was busy, at most", "", *busy]])
+        ["", "3 nodes or Valkey, requests/s", *("%s nodes" % size for size in comparisons)], [*rows, ["the whole machine was busy, at most", "", *busy]])
 
 
 def failover(rows):
@@ -129,7 +129,8 @@ def summary(results):
         ratios = [ratio(servers, *others) for servers in loads.values()]
         return "%s to %s" % (bold(times(min(ratios)), round(min(ratios), 2) < 1), bold(times(max(ratios)), round(max(ratios), 2) < 1))
 
-    size, grown = list(results["growth"].items())[-1]
+    size, loads = list(results["growth"].items())[-1]
+    grown = {label: servers for label, servers in loads.items() if "three nodes" in servers}
     return table(["Throughput of", "against", "worst to best load"], [
         ["one node", "the faster of Redis and Valkey, syncing every write", span(results["one-node"], "Redis", "Valkey")],
         ["three nodes", "the same with two replicas and `WAIT`", span(results["three-nodes"], "Redis", "Valkey")],

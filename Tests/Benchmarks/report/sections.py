@@ -135,18 +135,12 @@ def groups(cleanup, options):
 
 
 def growth(cleanup, options):
-    """By the number of nodes, a comparison of the grown cluster with the one that has kept three."""
-    table = sizes.Table(cleanup, changed(options, baseline=None, megabytes=options.growth_megabytes, settle=2 * options.rounds))
-    fewer, more = options.growth_clients
+    """By the number of nodes, comparisons of the grown cluster with the one that has kept three, or with Valkey Cluster."""
+    table = sizes.Table(cleanup, changed(options, clients=options.growth_clients, megabytes=options.growth_megabytes, settle=2 * options.rounds))
     comparisons = {}
     for size in options.growth_sizes:
         table.grow(size, clients=0)
-        with table.capped():
-            comparisons[size] = {
-                "%s, %d clients" % (tables.ROWS[test][0], clients):
-                named(table.runs([table.grown, table.three], tables.ROWS[test][1], clients), "rate", "cpu", "busy")
-                for test, clients in [("set", fewer), ("set", more), ("get", fewer), ("get", more), ("mget", fewer)]
-                if clients == fewer or size >= 6}
+        comparisons[size] = {label: named(runs, "rate", "cpu", "busy") for label, _, runs in table.comparisons(size, sizes.TESTS)}
     return comparisons
 
 

@@ -25,14 +25,14 @@ def tool(*command, fails=False):
     return text
 
 
-@pytest.fixture
-def nodes(site):
-    """Each node leads two groups, and all know it."""
-    redirect = free_base_port(3)
-    nodes = site.skein(3, "redirect-port %d" % redirect, "initial-groups %d" % GROUPS)
+@pytest.fixture(params=["leaders", "replicas"])
+def nodes(site, request):
+    """Each node is a master, and all know it: either each leads two groups, or all share one."""
+    redirect, groups = free_base_port(3), GROUPS if request.param == "leaders" else 1
+    nodes = site.skein(3, "redirect-port %d" % redirect, "initial-groups %d" % groups, "redirect-to " + request.param)
     nodes.redirect = redirect
     admin = redis.Redis(port=nodes.base, decode_responses=True)
-    for group in range(1, GROUPS + 1):
+    for group in range(1, groups + 1):
         admin.execute_command("SKEIN.TRANSFER", group, group % 3 + 1)
     while True:
         maps = {tool("redis-cli", "-p", nodes.redirect + each, "CLUSTER", "SLOTS") for each in range(3)}
@@ -71,6 +71,11 @@ def test_redis_py(nodes, page):
     assert cluster.eval("return redis.call('GET', KEYS[1])", 1, "key:3") == "key:3"
     cluster.function_load("#!lua name=trial\nredis.register_function('first', function(keys) return keys[1] end)")
     assert [cluster.fcall("first", 1, name) for name in names[:20]] == names[:20]
+    with pytest.raises(redis.ResponseError, match="already exists"):
+        cluster.function_load("#!lua name=trial\nredis.register_function('first', function() return 1 end)")
+    cluster.function_delete("trial")
+    with pytest.raises(redis.ResponseError, match="Function not found"):
+        cluster.fcall("first", 1, names[0])
     with cluster.pipeline(transaction=True) as pipeline:
         pipeline.incr("{one}a")
         pipeline.incr("{one}b")

@@ -154,4 +154,38 @@ import Testing
         #expect(transaction() == "+OK +QUEUED +QUEUED *2 :1 :1 ")
         #expect(ask("MGET a b") == "*2 $1 1 $1 1 ")
     }
+
+    @Test func `with redirect-to replicas, each replica is a master and accepts all slots`() throws
+    {
+        let cluster = try EngineCluster(nodes: 4) {
+            ($0.replicationFactor, $0.redirectPort, $0.redirectTo) = (3, 7101, .replicas)
+        }
+        try #require(cluster.run { cluster.leader() != nil })
+        cluster.run(milliseconds: 1000)
+        let all = try cluster.nodes.indices.map { try cluster.open($0, isInClusterMode: true) }
+        let masters = all.filter { cluster.replica($0.node) != nil }
+        let other = try #require(all.first { cluster.replica($0.node) == nil })
+        func borders(_ client: EngineCluster.Client) -> [String] {
+            cluster.ask("CLUSTER SLOTS\r\n", client).matches(of: #/\*3\r\n:(\d+)\r\n:(\d+)/#).map {
+                "\($0.1)-\($0.2)"
+            }
+        }
+        for client in all { #expect(borders(client) == ["0-5460", "5461-10921", "10922-16383"]) }
+        // The keys are in the slots 3300, 7365 and 15495.
+        let keys = ["b", "c", "a"]
+        for (master, key) in zip(masters, keys) {
+            #expect(
+                cluster.ask("SET a 1\r\nSET b 1\r\nSET c 1\r\n", master) == "+OK\r\n+OK\r\n+OK\r\n")
+            #expect(cluster.ask("DBSIZE\r\nKEYS *\r\n", master) == ":1\r\n*1\r\n$1\r\n\(key)\r\n")
+            #expect(
+                cluster.ask("SCAN 0 COUNT 100\r\n", master).hasSuffix("\r\n*1\r\n$1\r\n\(key)\r\n"))
+            #expect(
+                cluster.ask("GET \(key)\r\n", other).hasSuffix(
+                    " 10.0.0.\(master.node + 1):7101\r\n"))
+        }
+        let follower = try #require(masters.first { $0.node != cluster.leader() })
+        cluster.stop(follower.node)
+        cluster.run(milliseconds: 1000)
+        #expect(borders(other) == ["0-8191", "8192-16383"])
+    }
 }

@@ -73,8 +73,12 @@ extension ScriptRunner {
         _ library: ScriptLibrary, to libraries: consuming PendingLibraries,
         _ task: inout ScriptTask, _ state: inout ReplicatedState
     ) {
+        let known = libraries.registry.library(library.name)
+        let isRepeated =
+            acceptsRepeatedLibraries
+            && known.map { libraries.registry.libraries[$0].code } == library.code
         if let refusal = libraries.registry.refusal(
-            of: library, replaces: libraries.policy == .replace)
+            of: library, replaces: libraries.policy == .replace || isRepeated)
         {
             return state.context.reply.error(text: refusal)
         }

@@ -14,6 +14,7 @@
 ///     DIGEST cursor             -> [next cursor, sum of the keys' digests]
 ///     DESCRIBE key              -> [value's digest, line of DEBUG OBJECT], or null
 ///     SLOTS                     -> for each slot with keys in database 0: slot, count
+///     COUNT first last ...      -> the number of keys in these ranges of slots. Since cluster version 7
 ///     HISTORY first last prefix position count
 ///                               -> null if `RetainedChanges` are incomplete, or [[revision, event, key, value] ...],
 ///                                  the position reached, the latest revision, milliseconds until a renewal is overdue],
@@ -27,7 +28,7 @@
 public enum Feed {
     public enum Verb: String, Sendable {
         case position, changes, scan, record, update, values
-        case libraries, digest, describe, slots, history, largest
+        case libraries, digest, describe, slots, count, history, largest
     }
 
     /// The longest key that a request may name, in bytes.

@@ -68,6 +68,7 @@ extension Feed {
         case (.digest, 3): digest(&context, from: number ?? 0)
         case (.describe, 3): describe(&context, request[2])
         case (.slots, 2): slots(&context)
+        case (.count, _) where request.count % 2 == 0: count(&context, request)
         case (.history, 7): history(&context, request)
         case (.largest, 3): largest(&context, from: number ?? 0)
         case (nil, 2) where context.mode == .read:
@@ -246,6 +247,20 @@ extension Feed {
         context.reply.bulk(
             "Value at:0x0 refcount:1 encoding:\(context.keyspace.reportedEncoding(of: handle)) serializedlength:\(length) "
                 + "lru:\((context.now / 1000 - idle) & 0xff_ffff) lru_seconds_idle:\(idle)")
+    }
+
+    private static func count(_ context: inout CommandContext, _ request: borrowing Request) {
+        var count = 0
+        for position in stride(from: 2, to: request.count, by: 2) {
+            guard let first = request.integer(at: position),
+                let last = request.integer(at: position + 1),
+                0 <= first, first <= last, last < HashSlot.count
+            else { return context.reply.error(ErrorText.syntax) }
+            for slot in first...last {
+                count += context.keyspace.keyCount(context.database, slot: Int(slot))
+            }
+        }
+        context.reply.integer(Int64(count))
     }
 
     private static func slots(_ context: inout CommandContext) {

@@ -2,10 +2,14 @@ internal import Access
 internal import Bytes
 internal import Commands
 internal import RESP
+internal import Slots
+internal import Store
 
-/// Removes the keys that a user may not read from the reply to a SCAN, or to a transaction with listings.
+/// Removes keys from the reply to a SCAN or KEYS, or to a transaction with listings: those that a user may not read, and those of other
+/// masters' slots.
 struct ListingFilter {
-    private let user: User
+    private let user: User?
+    private let slots: [SlotRange]?
     private let specs: [CommandSpec]
     private let isTransaction: Bool
 
@@ -13,16 +17,54 @@ struct ListingFilter {
     ///
     /// - Parameters:
     ///   - user: nil if it may do everything.
+    ///   - slots: nil for all. A SCAN may have only one range, and a transaction none.
     ///   - commands: their ids in the command table; one, unless `isTransaction`.
-    init?(for user: User?, commands: [UInt16], isTransaction: Bool) {
-        guard let user, commands.contains(where: { user.mustFilter(CommandTable.all[Int($0)]) })
-        else { return nil }
-        self.user = user
+    init?(for user: User?, slots: [SlotRange]? = nil, commands: [UInt16], isTransaction: Bool) {
+        self.user = user.flatMap { user in
+            commands.contains { user.mustFilter(CommandTable.all[Int($0)]) } ? user : nil
+        }
+        guard self.user != nil || slots != nil else { return nil }
+        self.slots = slots
         self.isTransaction = isTransaction
         specs = commands.map { CommandTable.all[Int($0)] }
     }
 
     func apply(to reply: Span<UInt8>) -> ByteBuffer {
+        guard let slots, reply[0] == UInt8(ascii: "*") else { return keepReadable(reply) }
+        var writer = ReplyWriter()
+        if case .everyGroup(.scan) = specs[0].scope {
+            var elements = ReplyElements(of: reply)
+            guard let text = elements.nextText(), let raw = CommandTable.scanCursor(text.span),
+                let names = elements.next()
+            else { invariantFailed("a reply that is not SCAN's") }
+            // The group may have gone on beyond the range.
+            let end = Int(slots[0].last.raw) + 1
+            let isPast = raw == 0 || ScanCursor(raw: raw).slot >= end
+            writer.array(2)
+            writer.bulk("\(isPast ? ScanCursor(slot: end).raw : raw)")
+            Self.write(names, in: slots, to: &writer)
+        } else {
+            Self.write(reply, in: slots, to: &writer)
+        }
+        return keepReadable(writer.bytes.readable)
+    }
+
+    private static func write(
+        _ list: Span<UInt8>, in slots: [SlotRange], to writer: inout ReplyWriter
+    ) {
+        var (names, count) = (ReplyElements(of: list), 0)
+        let array = writer.openArray()
+        while let name = names.nextText() {
+            let slot = HashSlot.of(key: name.span)
+            guard slots.contains(where: { $0.contains(slot) }) else { continue }
+            writer.bulk(name.span)
+            count += 1
+        }
+        writer.closeArray(array, count: count)
+    }
+
+    private func keepReadable(_ reply: Span<UInt8>) -> ByteBuffer {
+        guard let user else { return ByteBuffer(copying: reply) }
         var output = ByteBuffer()
         guard isTransaction else {
             user.filter(reply, of: specs[0], into: &output)

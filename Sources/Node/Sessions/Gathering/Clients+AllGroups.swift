@@ -70,7 +70,11 @@ extension Clients {
         where request.count > 2
             || request.count == 2 && !["sync", "async"].contains(request.word(1)):
             return reply(index, "ERR syntax error", &context)
-        case .size: gather(.sum)
+        case .size:
+            let borders = sessions[index].listedSlots(replicas, context)?.flatMap {
+                [$0.first.raw, $0.last.raw]
+            }
+            gather(.sum, borders.map { Feed.request(.count, keys: $0.map { Array("\($0)".utf8) }) })
         case .keys: gather(.concatenate)
         case .flush, .swapDatabases:
             // If only one parent of a merge executed it, the child could not make up for the other.
@@ -102,7 +106,7 @@ extension Clients {
             sessions[index].pipeline.startedAt = context.now.boot
             _ = askForNames(index, NameListing(range), tableID: UInt16(spec.id), &router, context)
         case .scan where sessions[index].isInClusterMode && request.word(0) == "scan":
-            return scanOwnGroups(index, request, spec, &router, replicas, &context)
+            return scanOwnSlots(index, request, spec, &router, replicas, &context)
         case .scan:
             beginSingle(
                 index, UInt16(spec.id), group: groupOfCursor(request, spec, router, context),
@@ -149,32 +153,36 @@ extension Clients {
         return router.onlyDataGroup ?? context.cluster.group(of: spec.slot(ofCursor: cursor.span))
     }
 
-    /// SCAN for a cluster client, which scans every master: visits this master's groups and those
-    /// it had when the scan began. A cursor inside a group continues there, even if the group's leader has changed.
-    mutating func scanOwnGroups(
+    /// SCAN for a cluster client, which scans every master: visits this master's slots and those
+    /// it had when the scan began. A cursor inside a part continues there, even if its master has changed.
+    mutating func scanOwnSlots(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> NodeCommandStep? {
         var arguments = request.arguments
         var group = groupOfCursor(request, spec, router, context)
         let cursor = arguments[1]
-        if let raw = CommandTable.scanCursor(cursor.span), let map = context.map,
-            let at = map.groups.firstIndex(where: {
+        let topology = ClusterTopology(replicas, context)
+        var part = topology.parts.first { $0.slots.contains(spec.slot(ofCursor: cursor.span)) }
+        if let raw = CommandTable.scanCursor(cursor.span),
+            let at = topology.parts.firstIndex(where: {
                 ScanCursor(slot: Int($0.slots.first.raw)).raw == raw
             })
         {
-            // The cursor is at the beginning of a group, which may be another master's.
-            guard let next = clusterScans.nextGroup(from: at, in: map, replicas, context) else {
+            // The cursor is at the beginning of a part, which may be another master's.
+            guard let next = clusterScans.nextPart(from: at, in: topology, context) else {
                 return reply(index, &context) {
                     $0.array(2)
                     $0.bulk("0")
                     $0.emptyArray()
                 }
             }
-            group = GroupID(next.id)
+            (part, group) = (next, next.group)
             arguments[1] = Array("\(ScanCursor(slot: Int(next.slots.first.raw)).raw)".utf8)
         }
-        beginSingle(index, UInt16(spec.id), group: group, request: arguments, &router, context)
+        beginSingle(
+            index, UInt16(spec.id), group: group, request: arguments,
+            listing: Redirects.usesReplicas(context) ? part?.slots : nil, &router, context)
         return .started
     }
 
@@ -187,14 +195,16 @@ extension Clients {
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) {
         // A cluster client may not know all masters yet, so each master applies idempotent writes to all groups.
+        // Masters that share a group repeat each other's changes of libraries, so those are made idempotent.
+        let isShared = isWrite && sessions[index].isInClusterMode && Redirects.usesReplicas(context)
         let groups =
-            sessions[index].isInClusterMode && Self.isRepeatable(spec, request)
+            isShared || sessions[index].isInClusterMode && Self.isRepeatable(spec, request)
             ? router.dataGroups
             : sessions[index].groupsAsked(router, replicas, context)
         sessions[index].pipeline.startedAt = context.now.boot
-        ask(
-            index, groups, request, flags, isWrite: isWrite,
-            Gather(merge: merge, tableID: UInt16(spec.id), groups: groups), &router, context)
+        var gather = Gather(merge: merge, tableID: UInt16(spec.id), groups: groups)
+        gather.acceptsMissingLibrary = isShared
+        ask(index, groups, request, flags, isWrite: isWrite, gather, &router, context)
     }
 
     /// Whether a write to all groups is idempotent.
@@ -284,13 +294,17 @@ extension Clients {
     }
 
     /// Queues a read that the engine itself routes to one group, such as SCAN.
+    ///
+    /// - Parameter slots: the only ones whose keys it may list; nil for all.
     mutating func beginSingle(
-        _ index: Int, _ command: UInt16, group: GroupID, request: [[UInt8]], _ router: inout Router,
+        _ index: Int, _ command: UInt16, group: GroupID, request: [[UInt8]],
+        listing slots: SlotRange? = nil, _ router: inout Router,
         _ context: borrowing NodeContext
     ) {
         sessions[index].pipeline.begin(.reads, group)
         sessions[index].pipeline.listingFilter = ListingFilter(
-            for: sessions[index].login.scriptUser, commands: [command], isTransaction: false)
+            for: sessions[index].login.scriptUser, slots: slots.map { [$0] }, commands: [command],
+            isTransaction: false)
         enqueue(index, group, request, command: command, isWrite: false, &router, context)
     }
 
@@ -336,7 +350,8 @@ extension Clients {
         let filter =
             gather.merge == .concatenate
             ? ListingFilter(
-                for: sessions[index].login.scriptUser, commands: [gather.tableID],
+                for: sessions[index].login.scriptUser,
+                slots: sessions[index].listedSlots(replicas, context), commands: [gather.tableID],
                 isTransaction: false) : nil
         let kind = dispatcher.writeReply(to: &sessions[index], &context) { reply in
             if isWatched {

@@ -58,6 +58,8 @@ struct Gather {
     /// A change of scripts or functions goes to a merged group although one parent has executed it. The group may then
     /// refuse it as a duplicate, and the first reply counts.
     private var isRepeated = false
+    /// FUNCTION DELETE succeeds although another master of the group has executed it.
+    var acceptsMissingLibrary = false
 
     struct Question {
         var request: [[UInt8]]
@@ -119,6 +121,7 @@ struct Gather {
         let done = zip(groups, parts).filter { !staleGroups.contains($0.0) }
         var rest = Gather(merge: merge, tableID: tableID, groups: done.map(\.0) + missing)
         for (group, part) in done { rest.add(part, of: group) }
+        rest.acceptsMissingLibrary = acceptsMissingLibrary
         rest.isRepeated = repeats && !done.isEmpty
         return (rest, missing)
     }
@@ -145,6 +148,9 @@ struct Gather {
             }
             invariant(parts[at].isEmpty && !part.isEmpty, "a group replied twice")
             parts[at] = isRepeated && Self.isDuplicateRefusal(part) ? parts[0] : part
+            if acceptsMissingLibrary, part.starts(with: "-ERR Library not found".utf8) {
+                parts[at] = Array("+OK\r\n".utf8)
+            }
         }
         remaining -= 1
     }

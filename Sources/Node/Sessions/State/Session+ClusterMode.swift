@@ -5,6 +5,7 @@ internal import RESP
 internal import Raft
 internal import Routing
 internal import Settings
+internal import Slots
 
 /// What is different for clients of `redirect-port`.
 extension Session {
@@ -20,6 +21,14 @@ extension Session {
     ) -> [GroupID] {
         isInClusterMode
             ? Redirects.groupsAsked(router, replicas, context) : router.dataGroups
+    }
+
+    /// The slots that DBSIZE and KEYS cover; nil if those are all slots of `groupsAsked`.
+    func listedSlots(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext)
+        -> [SlotRange]?
+    {
+        guard isInClusterMode, Redirects.usesReplicas(context) else { return nil }
+        return ClusterTopology(replicas, context).master.slots
     }
 
     /// Where a keyed command of a client in cluster mode is served.
