@@ -32,6 +32,11 @@ let unoptimized: [SwiftSetting] = [
     .unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))
 ]
 
+/// For small classes that every request passes through many times, where the checks were a tenth of a GET. Debug builds keep them.
+let uncheckedExclusivity: [SwiftSetting] = [
+    .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
+]
+
 typealias Dependencies = [Target.Dependency]
 
 func name(of path: String) -> String { URL(fileURLWithPath: path).lastPathComponent }
@@ -159,7 +164,9 @@ let store: [Target] = [
     pure("Sources/Data/Commands", ["Store", "RESP"]),
     pure("Sources/Data/Access", ["Cryptography", "Commands"]),
     pure("Sources/Data/RDB", ["Commands"]),
-    pure("Sources/Data/Scripting", ["RDB", "Access", "CScripting"]),
+    pure(
+        "Sources/Data/Scripting", ["RDB", "Access", "CScripting"],
+        settings: optimized + uncheckedExclusivity),
 
     pure("Sources/Consensus/Raft", ["Bytes", deque]),
     pure("Sources/Consensus/WAL", ["Raft", "Cryptography"]),
@@ -210,7 +217,7 @@ let store: [Target] = [
             .linkedLibrary(":libstemmer.a"), .linkedLibrary(":libutf8proc.a"), .linkedLibrary("m"),
         ]),
 
-    library("Sources/Host/UV", ["Bytes", "CLibuv", "COpenSSL"]),
+    library("Sources/Host/UV", ["Bytes", "CLibuv", "COpenSSL"], settings: uncheckedExclusivity),
     library("Sources/Host/StorageEngines", ["UV", "Cryptography", "Tiering", "CRocksDB"]),
     library("Sources/Host/DataFiles", ["StorageEngines", "NodeCore", logging]),
     pure("Sources/Host/Recovery", ["NodeCore"]),

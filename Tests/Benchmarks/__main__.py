@@ -8,6 +8,7 @@ MODES = {
     "--groups-table": "tables:groups_table", "--http": "gateway:main", "--import": "importing:main", "--nodes-table": "sizes:main",
     "--overload": "overload:main", "--redis-table": "tables:redis_table", "--report": "report.main:main", "--security": "security:main",
     "--gigabytes": "gigabytes:main", "--instructions": "instructions:main", "--storage": "storage:main", "--tiering": "tiering:main",
+    "--slow-pipelines": "pipelines:main",
 }
 
 function = MODES[sys.argv.pop(1)] if sys.argv[1:] and sys.argv[1] in MODES else "throughput:main"

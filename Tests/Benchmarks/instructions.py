@@ -56,7 +56,7 @@ class CountedNodes:
 
     def tell_counters(self, command):
         if len(self.nodes) > 1:
-            # Followers are still at work when the client has its reply.
+            # Followers are still at work when the client has its reply. They apply its write together with the next one.
             time.sleep(0.005)
         for control in self.controls:
             control.sendall(command)

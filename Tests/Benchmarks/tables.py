@@ -43,7 +43,7 @@ ROWS = {
 }
 # The rows of each table, with the ratio that each must reach.
 GROUPS_MINIMA = {"set-p16": 0.75, "get-p16": 0.75, "mget": 0.5, "multi": 0.25, "add-job": 0.2}
-REDIS_MINIMA = {"set-1": 0.9, "set": 0.9, "set-p16": 0.9, "get": 1.0, "get-p16": 0.9, "script": 0.9, "eval-ro": 0.8}
+REDIS_MINIMA = {"set-1": 0.9, "set": 1.1, "set-p16": 1.1, "get": 1.0, "get-p16": 1.0, "script": 0.9, "eval-ro": 0.8}
 
 
 def table_parser(mode, description, minima, clients):

@@ -108,6 +108,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case snapshotDelegation = 51
     /// Like `snapshotPiece`, from such a replica.
     case delegatedPiece = 52
+    /// Kinds of commands that were slow at the sender: `(u32 CostKey | u32 mean microseconds) ...`. Since cluster version 7.
+    case commandCosts = 53
 }
 
 extension PeerFrameKind {

@@ -328,7 +328,8 @@ extension RaftCore {
         // message. In the worst case 0, where all logs begin, which says nothing about them.
         let agreed = isReplicating ? progress[position].next - 1 : progress[position].match
         let previous = agreed + 1 >= log.firstIndex ? agreed : 0
-        let commitIsNew = min(commit, previous) > progress[position].commitSent
+        let (sent, known) = (progress[position].commitSent, min(commit, previous))
+        let commitIsNew = known > sent && !notices.defers(sent + 1...known, now: now)
         let roundIsNew = round > progress[position].roundSent
         let isWanted = progress[position].heartbeatWanted
         guard commitIsNew || roundIsNew || isWanted else { return }

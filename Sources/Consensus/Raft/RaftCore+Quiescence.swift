@@ -13,7 +13,8 @@ extension RaftCore {
     /// Whether another `endTurn` would do nothing until a message arrives, a write becomes durable or a timer expires.
     public var isIdle: Bool {
         guard role == .leader else { return true }
-        guard transfer == nil, change == nil, staging.isEmpty else { return false }
+        guard transfer == nil, change == nil, staging.isEmpty, notices.dueAt == .distantFuture
+        else { return false }
         for position in progress.indices where progress[position].linkUp {
             let hasSentAll =
                 switch progress[position].state {

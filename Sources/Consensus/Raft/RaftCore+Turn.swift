@@ -92,6 +92,7 @@ extension RaftCore {
                 scaleWindow(of: position, liveness: liveness)
                 replicate(to: position, now: now, effects: &effects)
             }
+            notices.endTurn()
             advanceTransfer(now: now, effects: &effects)
             refreshLease(now: now, liveness: liveness)
         }
@@ -111,7 +112,7 @@ extension RaftCore {
         case .follower:
             return leader == nil ? electionDeadline : min(electionDeadline, probeAt)
         case .leader:
-            var deadline = quorumCheckAt
+            var deadline = min(quorumCheckAt, notices.dueAt)
             for position in progress.indices where progress[position].linkUp {
                 if let since = progress[position].waitingSince {
                     deadline = min(deadline, since + retransmitTimeout)

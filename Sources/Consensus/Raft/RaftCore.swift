@@ -185,6 +185,7 @@ public struct RaftCore: ~Copyable {
     var round: UInt64 = 0
     /// The round begun in this turn has not been sent yet.
     var roundOpen = false
+    var notices = DeferredNotices()
     public internal(set) var confirmedReadRound: UInt64 = 0
 
     // Fetches.

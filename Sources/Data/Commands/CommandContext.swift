@@ -83,6 +83,8 @@ public struct CommandContext: ~Copyable {
     /// The elements that all writes so far have examined, and at least one for each write that `mayBeSlow`. An element takes about
     /// as long as a byte of plain commands. The sum differs between replicas, so no command may look at it.
     public internal(set) var writeWork = 0
+    /// Nil unless commands are timed. No logged command may look at it.
+    public var timer: CommandTimer?
     /// Nil while no part needs any. No logged command may look at it.
     public var derivedState: (any DerivedState)?
     /// Buffers that a feature's commands reuse. Another feature may replace them between two transactions.

@@ -5,36 +5,59 @@ internal import Store
 /// Everything known about a command or subcommand: the facts that redis-server 7.0's COMMAND INFO
 /// reports, and the code.
 ///
-/// Holds no references, so that a lookup on the hot path costs a copy of some bytes and no
-/// reference counting.
-public struct CommandSpec: Sendable {
+/// It is a pointer to a row that lives as long as the process, so that passing it costs no copy and no reference counting. Rows
+/// change only while the table is built.
+@safe
+public struct CommandSpec: @unchecked Sendable {
+    @usableFromInline struct Row {
+        @usableFromInline var id = 0
+        @usableFromInline let name: StaticString
+        @usableFromInline let arity: Int
+        @usableFromInline let flags: CommandFlags
+        @usableFromInline var categories: CommandCategories
+        @usableFromInline let tips: CommandTips
+        @usableFromInline var traits: CommandTraits = []
+        @usableFromInline let scope: CommandScope
+        @usableFromInline let keys: KeySpecs
+        @usableFromInline let crossGroup: CrossGroupKind?
+        @usableFromInline let handler: CommandHandler?
+        @usableFromInline let isWrite: Bool
+        @usableFromInline let script: ScriptCommand?
+        @usableFromInline let since: UInt32
+        @usableFromInline var subcommands = 0..<0
+    }
+
+    @usableFromInline let row: UnsafeMutablePointer<Row>
+
     /// The index in `CommandTable.all`; not stable between versions.
-    public internal(set) var id = 0
+    @inlinable public var id: Int { unsafe row.pointee.id }
     /// Lower case; a subcommand's is `container|subcommand`.
-    public let name: StaticString
+    @inlinable public var name: StaticString { unsafe row.pointee.name }
     /// The number of arguments, including the name; a negative number is a minimum.
-    public let arity: Int
-    public let flags: CommandFlags
-    public private(set) var categories: CommandCategories
-    public let tips: CommandTips
-    public private(set) var traits: CommandTraits = []
-    public let scope: CommandScope
+    @inlinable public var arity: Int { unsafe row.pointee.arity }
+    @inlinable public var flags: CommandFlags { unsafe row.pointee.flags }
+    @inlinable public var categories: CommandCategories { unsafe row.pointee.categories }
+    @inlinable public var tips: CommandTips { unsafe row.pointee.tips }
+    @inlinable public var traits: CommandTraits { unsafe row.pointee.traits }
+    @inlinable public var scope: CommandScope { unsafe row.pointee.scope }
     /// The positions of the keys: at most two ranges.
-    public let keys: KeySpecs
+    @inlinable public var keys: KeySpecs { unsafe row.pointee.keys }
     /// How it runs if its keys are in several groups. Nil for scripts, and for commands with one key at most.
-    public let crossGroup: CrossGroupKind?
+    @inlinable public var crossGroup: CrossGroupKind? { unsafe row.pointee.crossGroup }
     /// Nil for commands that the client's node serves itself, and for containers of subcommands.
-    public let handler: CommandHandler?
+    @inlinable public var handler: CommandHandler? { unsafe row.pointee.handler }
     /// Whether the command goes through the log.
-    public let isWrite: Bool
+    @inlinable public var isWrite: Bool { unsafe row.pointee.isWrite }
     /// What it is if the leader runs the command alone, and logs its effects and its reply.
-    public let script: ScriptCommand?
+    @inlinable public var script: ScriptCommand? { unsafe row.pointee.script }
     /// The cluster version since which the command exists. Until the cluster has reached it, no node
     /// knows the command, so replicas never disagree about what it does.
-    public let since: UInt32
+    @inlinable public var since: UInt32 { unsafe row.pointee.since }
     /// The subcommands' indices in `CommandTable.all`; empty for most commands.
-    public internal(set) var subcommands = 0..<0
+    @inlinable public var subcommands: Range<Int> { unsafe row.pointee.subcommands }
 
+    /// Creates a row, which is never freed. Call it only for `Feature.commands`.
+    ///
     /// - Parameter categories: the ACL categories besides those that the flags imply.
     public init(
         _ name: StaticString, arity: Int, _ flags: CommandFlags,
@@ -42,18 +65,15 @@ public struct CommandSpec: Sendable {
         crossGroup: CrossGroupKind? = nil, tips: CommandTips = [], since: UInt32 = 1,
         script: ScriptCommand? = nil, isLogged: Bool = false, _ handler: CommandHandler? = nil
     ) {
-        self.name = name
-        self.arity = arity
-        self.flags = flags
-        self.categories = categories.addingImplied(by: flags)
-        self.tips = tips
-        self.scope = scope
-        self.keys = keys
-        self.crossGroup = crossGroup
-        self.since = since
-        self.script = script
-        isWrite = script != nil || isLogged || flags.contains(.write)
-        self.handler = handler
+        unsafe row = .allocate(capacity: 1)
+        unsafe row.initialize(
+            to: Row(
+                name: name, arity: arity, flags: flags,
+                categories: categories.addingImplied(by: flags), tips: tips, scope: scope,
+                keys: keys,
+                crossGroup: crossGroup, handler: handler,
+                isWrite: script != nil || isLogged || flags.contains(.write), script: script,
+                since: since))
     }
 
     /// A command that exists only through its subcommands.
@@ -68,18 +88,16 @@ public struct CommandSpec: Sendable {
         CommandSpec(name, arity: 2, [.loading, .stale], categories, scope: .node(command))
     }
 
-    /// The same command outside these categories, even if its flags imply them.
+    /// Takes the command out of these categories, even if its flags imply them, and returns it.
     public func excluded(from categories: CommandCategories) -> CommandSpec {
-        var spec = self
-        spec.categories.subtract(categories)
-        return spec
+        unsafe row.pointee.categories.subtract(categories)
+        return self
     }
 
-    /// The same command with these traits.
+    /// Adds these traits to the command, and returns it.
     public func with(_ added: CommandTraits) -> CommandSpec {
-        var spec = self
-        spec.traits.formUnion(added)
-        return spec
+        unsafe row.pointee.traits.formUnion(added)
+        return self
     }
 
     /// See `CommandTraits.ownNamespace`.
@@ -150,7 +168,13 @@ public struct CommandSpec: Sendable {
             && context.importID == 0
         if hides { (context.keyspace.limits.expiry, context.keepsDeadKeys) = (.lazy, true) }
         let lookedAt = context.lookedAt
-        handler(&context, request)
+        if mayBeSlow, !context.isInScript, let timer = context.timer {
+            let start = timer.now
+            handler(&context, request)
+            timer.add(timer.now - start, to: costKey(of: request))
+        } else {
+            handler(&context, request)
+        }
         if hides { (context.keyspace.limits.expiry, context.keepsDeadKeys) = (.suspended, false) }
         if isWrite { context.writeWork += max(mayBeSlow ? 1 : 0, context.lookedAt - lookedAt) }
         context.keyspace.endCommand()

@@ -51,9 +51,6 @@ public enum CommandTable {
         return all[place]
     }
 
-    /// The `id` of that command, without a copy of its row.
-    static func id(named name: Span<UInt8>) -> Int? { index.find(name, all) }
-
     /// The subcommand with this name, without `container|`.
     public static func lookup(_ name: Span<UInt8>, in container: CommandSpec) -> CommandSpec? {
         for place in container.subcommands
@@ -82,17 +79,17 @@ public enum CommandTable {
     private static func build(_ rows: [CommandSpec]) -> [CommandSpec] {
         var table: [CommandSpec] = []
         var container: Int?
-        for var row in rows {
-            row.id = table.count
-            if isSubcommand(row) {
-                guard let container else { invariantFailed("\(row.name) has no container") }
-                table[container].subcommands =
-                    (table[container].subcommands.isEmpty
-                        ? row.id : table[container].subcommands.lowerBound)..<row.id + 1
+        for spec in rows {
+            unsafe spec.row.pointee.id = table.count
+            if isSubcommand(spec) {
+                guard let container else { invariantFailed("\(spec.name) has no container") }
+                let known = table[container].subcommands
+                unsafe table[container].row.pointee.subcommands =
+                    (known.isEmpty ? spec.id : known.lowerBound)..<spec.id + 1
             } else {
-                container = row.id
+                container = spec.id
             }
-            table.append(row)
+            table.append(spec)
         }
         for spec in table {
             switch spec.scope {

@@ -2,6 +2,7 @@ public import Bytes
 internal import CScripting
 public import Commands
 public import RESP
+internal import Store
 
 /// What a slice led to. All cases but `paused` end the run.
 public enum ScriptProgress: Sendable, Equatable {
@@ -38,6 +39,8 @@ public struct ScriptMachine: ~Copyable {
     /// The cache of scripts is dropped when it has grown to this.
     private static let cacheBytesMax = 32 << 20
 
+    private static let lastScriptBytesMax = 16 << 10
+
     /// What the run is for.
     private enum Goal {
         case script(SHA1, isCalled: Bool)
@@ -63,6 +66,9 @@ public struct ScriptMachine: ~Copyable {
     /// The interpreter of the run. A library is checked in one of its own.
     private var current: Interpreter?
     private var phase = Phase.idle
+    private var lastScript = ByteBuffer()
+    private var lastDigest: SHA1?
+    private let addressOnly = AddressOnly()
 
     public init(memory: ScriptMemory) { self.memory = memory }
 
@@ -82,6 +88,18 @@ public struct ScriptMachine: ~Copyable {
     public static func digest(of script: Span<UInt8>) throws(ScriptProblem) -> SHA1 {
         try checkLength(script)
         return SHA1(of: script)
+    }
+
+    /// The same, but a short script that comes twice in a row is only compared.
+    public mutating func digest(of script: Span<UInt8>) throws(ScriptProblem) -> SHA1 {
+        if let lastDigest, ContentOrder.equal(lastScript.readable, script) { return lastDigest }
+        let digest = try Self.digest(of: script)
+        if script.count <= Self.lastScriptBytesMax {
+            lastScript.truncate(to: 0)
+            lastScript.append(script)
+            lastDigest = digest
+        }
+        return digest
     }
 
     // MARK: Starting

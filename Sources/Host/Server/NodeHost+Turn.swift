@@ -44,13 +44,16 @@ extension NodeHost {
         let end = bootInstant()
         engine.turnEnded(at: end, used: cpuClock.takeUsed(now: end))
         turn.sleep(until: engine.nextDeadline, now: end, hasMoreWork: isWorkLeft)
+        if isWorkLeft, engine.hasYieldedSession, exitReason == nil {
+            engine.tick(now: SystemClock.reading())
+        }
     }
 
     private func carryOut() {
         readLog()
         if !engine.outbox.storeCommands.isEmpty {
             for command in engine.outbox.storeCommands { storeThreads?.carryOut(command) }
-            engine.outbox.storeCommands.removeAll(keepingCapacity: true)
+            engine.outbox.storeCommands.clear()
         }
         carryOutSnapshots()
         carryOutLinks()
@@ -111,7 +114,7 @@ extension NodeHost {
         flushLinks()
         swap(&engine.outbox.linksToClose, &spare.links)
         for link in spare.links { links.close(link) }
-        spare.links.removeAll(keepingCapacity: true)
+        spare.links.clear()
     }
 
     /// Swap the lists instead of copying them, because carrying one out may add to the next turn's.
@@ -119,29 +122,29 @@ extension NodeHost {
         guard !engine.outbox.linksToFlush.isEmpty else { return }
         swap(&engine.outbox.linksToFlush, &spare.links)
         for link in spare.links { links.flush(link) }
-        spare.links.removeAll(keepingCapacity: true)
+        spare.links.clear()
     }
 
     private func flushSessions() {
         guard !engine.outbox.sessionsToFlush.isEmpty else { return }
         swap(&engine.outbox.sessionsToFlush, &spare.sessions)
         for session in spare.sessions { clients.flush(session) }
-        spare.sessions.removeAll(keepingCapacity: true)
+        spare.sessions.clear()
     }
 
     private func changeSessions() {
         swap(&engine.outbox.sessionsToPause, &spare.sessions)
         for session in spare.sessions { clients.setPaused(session, true) }
-        spare.sessions.removeAll(keepingCapacity: true)
+        spare.sessions.clear()
         swap(&engine.outbox.sessionsToResume, &spare.sessions)
         for session in spare.sessions { clients.setPaused(session, false) }
-        spare.sessions.removeAll(keepingCapacity: true)
+        spare.sessions.clear()
         swap(&engine.outbox.sessionsToDrop, &spare.sessions)
         for session in spare.sessions { clients.lost(session) }
-        spare.sessions.removeAll(keepingCapacity: true)
+        spare.sessions.clear()
         swap(&engine.outbox.sessionsToClose, &spare.sessions)
         for session in spare.sessions { clients.close(session) }
-        spare.sessions.removeAll(keepingCapacity: true)
+        spare.sessions.clear()
     }
 
     /// Arrays that are swapped with the outbox's, so that a turn allocates none.

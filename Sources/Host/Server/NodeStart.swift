@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Commands
 public import DataFiles
 public import Engine
 internal import Glibc
@@ -110,7 +111,8 @@ extension NodeHost {
                 configuration: configuration, admin: admin, recovered: recovered,
                 snapshots: snapshots,
                 seed: random.next(), machine: MachineBoot.current(), now: now,
-                liveness: liveness, tier: store.map { coldTier($0, configuration, sink, history) })
+                liveness: liveness, tier: store.map { coldTier($0, configuration, sink, history) },
+                timer: CommandTimer(clock: bootInstant))
             engine.restoreHistory(records)
             if !engine.isUnderRepair { try? places.directory.removeSetAside() }
         } catch { throw NodeStartError(error, in: configuration.dir) }

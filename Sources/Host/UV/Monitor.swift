@@ -10,7 +10,7 @@ internal import Glibc
 public final class Monitor<State: ~Copyable>: @unchecked Sendable {
     private let lock: UnsafeMutablePointer<pthread_mutex_t>
     private let changed: UnsafeMutablePointer<pthread_cond_t>
-    private var state: State
+    @usableFromInline var state: State
 
     public init(_ state: consuming State) {
         self.state = state
@@ -34,19 +34,21 @@ public final class Monitor<State: ~Copyable>: @unchecked Sendable {
     }
 
     /// Reads or changes the state without waking waiting threads.
+    @inlinable
     public func withLock<R: ~Copyable>(_ body: (inout State) -> R) -> R {
-        pthread_mutex_lock(lock)
-        defer { pthread_mutex_unlock(lock) }
+        acquire()
+        defer { release() }
         return body(&state)
     }
 
     /// Changes the state and wakes all waiting threads.
+    @inlinable
     public func update<R: ~Copyable>(_ body: (inout State) -> R) -> R {
-        pthread_mutex_lock(lock)
+        acquire()
         defer {
             // In this order, or a woken thread would find the lock taken, and sleep again.
-            pthread_mutex_unlock(lock)
-            pthread_cond_broadcast(changed)
+            release()
+            wakeAll()
         }
         return body(&state)
     }
@@ -59,21 +61,33 @@ public final class Monitor<State: ~Copyable>: @unchecked Sendable {
 
     /// Waits until `body` returns a value. Calls it again after every change and at `deadline`
     /// (nanoseconds of CLOCK_MONOTONIC). Returns nil if there is still no value at the deadline.
+    @inlinable
     public func wait<R: ~Copyable>(deadline: UInt64? = nil, for body: (inout State) -> R?) -> R? {
-        pthread_mutex_lock(lock)
-        defer { pthread_mutex_unlock(lock) }
+        acquire()
+        defer { release() }
         while true {
             let result = body(&state)
             if result != nil { return result }
-            if let deadline {
-                if monotonicNanoseconds() >= deadline { return nil }
-                var time = timespec(
-                    tv_sec: Int(deadline / 1_000_000_000), tv_nsec: Int(deadline % 1_000_000_000))
-                pthread_cond_timedwait(changed, lock, &time)
-            } else {
-                pthread_cond_wait(changed, lock)
-            }
+            guard awaitChange(until: deadline) else { return nil }
         }
+    }
+
+    @usableFromInline func acquire() { pthread_mutex_lock(lock) }
+    @usableFromInline func release() { pthread_mutex_unlock(lock) }
+    @usableFromInline func wakeAll() { pthread_cond_broadcast(changed) }
+
+    /// Returns false at once if the deadline has passed.
+    @usableFromInline
+    func awaitChange(until deadline: UInt64?) -> Bool {
+        guard let deadline else {
+            pthread_cond_wait(changed, lock)
+            return true
+        }
+        if monotonicNanoseconds() >= deadline { return false }
+        var time = timespec(
+            tv_sec: Int(deadline / 1_000_000_000), tv_nsec: Int(deadline % 1_000_000_000))
+        pthread_cond_timedwait(changed, lock, &time)
+        return true
     }
 }
 

@@ -135,9 +135,7 @@ extension Engine {
                 groups.replicas[group].mute(now: context.now.boot)
             }
         case .settingsChanged:
-            for group in groups.replicas.ids {
-                groups.replicas[group].scripts.users = context.access.users
-            }
+            for group in groups.replicas.ids { context.configure(&groups.replicas[group]) }
             clients.configurationChanged(&context)
             clients.usersChanged(isDefaultAdopted: hasAdoptedDefaultUser, &router, &context)
             clients.endWaitsIfImporting(&router, &context)

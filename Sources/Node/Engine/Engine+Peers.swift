@@ -15,13 +15,13 @@ internal import Settings
 extension Engine {
     /// A connection to or from a peer was opened.
     public mutating func linkOpened(_ link: LinkID, dialed: NodeID?, now: ClockReading) {
-        (context.now, context.needsFullTurn) = (now, true)
+        requestFullTurn(at: now)
         membership.linkOpened(link, dialed: dialed, &peers, context)
     }
 
     /// A connection to a peer was closed, or could not be opened.
     public mutating func linkClosed(_ link: LinkID, dialed: NodeID?, now: ClockReading) {
-        (context.now, context.needsFullTurn) = (now, true)
+        requestFullTurn(at: now)
         membership.linkClosed(link, dialed: dialed, &peers, &context)
         handleEvents()
     }
@@ -141,6 +141,9 @@ extension Engine {
         case .cut:
             guard let peer = try peers.sender(over: index, &context) else { return }
             cuts.inbox.append((peer, try CutMessage(decoding: frame.body)))
+        case .commandCosts:
+            guard try peers.sender(over: index, &context) != nil else { return }
+            try clients.receiveCosts(frame.body, context)
         case .loads:
             guard try peers.sender(over: index, &context) != nil else { return }
             var reader = ByteReader(frame.body)

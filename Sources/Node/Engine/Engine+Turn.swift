@@ -73,7 +73,8 @@ extension Engine {
     ///
     /// - Parameter used: at least the CPU time of the loop's thread during this turn.
     public mutating func turnEnded(at now: Instant, used: Interval) {
-        context.diagnostics.turnEnded(at: now, used: used)
+        let descheduled = context.diagnostics.turnEnded(at: now, used: used)
+        context.timer?.endTurn(descheduled: descheduled) { clients.noteCost($1, of: $0, now: now) }
         groups.chargeApplyTime(at: now, used: used, context)
         clients.settleCommandLog(at: now, &context)
         groups.noteRepliesSent(now: now)
@@ -178,8 +179,8 @@ extension Engine {
         }
     }
 
-    /// Divides the memory among keys, snapshots, scripts and clients. Once per turn is enough: most commands add no
-    /// more than their arguments, and `AllocationBudget` bounds the others.
+    /// Divides the memory among keys, snapshots, scripts and clients. It runs in full turns, and when the keys have changed by a
+    /// share of the headroom (`MemoryDrift`). Most commands add no more than their arguments, and `AllocationBudget` bounds the others.
     private mutating func divideMemory() {
         groups.spill(&context)
         let keyBytes = groups.keyBytes()
@@ -226,10 +227,7 @@ extension Engine {
 
     private mutating func endTurnOfGroups() {
         if context.isShuttingDown { transferLeaderships() }
-        if !peers.isEmpty {
-            context.clientMemory.renew(
-                peerReplyBytes: peers.longReplyBytes + router.partialReplyBytes)
-        }
+        context.clientMemory.renew(peerReplyBytes: peers.longReplyBytes + router.partialReplyBytes)
         guard !router.routes.due.isEmpty || !groups.replicas.due.isEmpty else { return }
         let backpressure = groups.writeBackpressure(context)
         groups.beginEndOfTurn()

@@ -1,6 +1,7 @@
 internal import Access
 public import Bytes
 internal import Cluster
+public import Commands
 internal import Coordination
 public import Groups
 public import Membership
@@ -62,6 +63,7 @@ public struct Engine: ~Copyable {
     ///   unsynced writes may be lost.
     /// - Parameter snapshots: the complete snapshots in the directory.
     /// - Parameter tier: over an empty store; nil with `storage-engine memory`.
+    /// - Parameter timer: bounds the time of turns; nil if commands take no time.
     /// - Parameter limits: smaller than the defaults in simulations.
     /// - Parameter versions: the versions that the node claims to speak; nil means those of this
     ///   program.
@@ -71,7 +73,8 @@ public struct Engine: ~Copyable {
         configuration: Configuration, admin: any NodeAdministration.Type,
         recovered: consuming RecoveredLog,
         snapshots: [SnapshotSummary] = [], seed: UInt64, machine: UInt64 = 0, now: ClockReading,
-        liveness: PairLiveness, tier: ColdTier? = nil, limits: NodeLimits = NodeLimits(),
+        liveness: PairLiveness, tier: ColdTier? = nil, timer: CommandTimer? = nil,
+        limits: NodeLimits = NodeLimits(),
         versions: ClosedRange<UInt32>? = nil
     ) throws(StartError) {
         let versions = versions ?? Hello.versions
@@ -79,7 +82,7 @@ public struct Engine: ~Copyable {
             configuration, versions: versions, recovered.nodeRecords)
         var context = NodeContext(
             configuration: configuration, limits: limits, versions: versions, liveness: liveness,
-            tier: tier, seed: seed, now: now)
+            tier: tier, timer: timer, seed: seed, now: now)
         do { context.access.users = try UserTable(configuration) } catch {
             throw .users(error.description)
         }
@@ -119,6 +122,10 @@ public struct Engine: ~Copyable {
 
     /// The host should start the next turn without waiting for events, and call `tick` in it.
     public var hasMoreWork: Bool { context.hasMoreWork }
+    /// Whether a slow pipeline has yielded in the last turn. The host should then call `tick` before it polls for events, so that
+    /// the replies to those need not wait for the next slow command.
+    public var hasYieldedSession: Bool { clients.hasYieldedSession }
+
     /// Whether the node is loading its data after the start, and replies -LOADING.
     public var isLoading: Bool { context.isLoading }
 
@@ -129,6 +136,12 @@ public struct Engine: ~Copyable {
     mutating func begin(_ reading: ClockReading) {
         context.needsFullTurn = true
         beginFrequent(reading)
+    }
+
+    /// Like `begin`, for events that do not count towards the turn's duration.
+    mutating func requestFullTurn(at reading: ClockReading) {
+        context.now = reading
+        context.needsFullTurn = true
     }
 
     /// Like `begin`, for the events that commands cause. They affect only sessions, links and the groups that they touch, or else set
@@ -171,7 +184,7 @@ public struct Engine: ~Copyable {
     /// The log's disk is low on space, or has recovered. While space is low, this node, as leader, refuses commands
     /// that add data. A leader whose log is stuck still transfers leadership if it can.
     public mutating func logSpaceChanged(to space: LogSpace, now: ClockReading) {
-        (context.now, context.needsFullTurn) = (now, true)
+        requestFullTurn(at: now)
         if context.capacity.changed(to: space, now: now.boot) { diskSpaceChanged() }
         settle()
     }
@@ -211,7 +224,7 @@ public struct Engine: ~Copyable {
 
     /// Updates the facts that only the host knows. The host calls this about once a second.
     public mutating func update(_ facts: HostFacts, now: ClockReading) {
-        (context.now, context.needsFullTurn) = (now, true)
+        requestFullTurn(at: now)
         context.diagnostics.update(facts, now: now.boot)
         membership.noteProcessMemory(facts.memoryBytes, &peers, &context)
         noteDiskSize(facts)
@@ -253,7 +266,7 @@ public struct Engine: ~Copyable {
     /// Asks the node to stop. It first transfers its leaderships and finishes the writes in flight, which takes at most a second.
     public mutating func shutdown(now: ClockReading) {
         guard !context.isShuttingDown else { return }
-        (context.now, context.needsFullTurn) = (now, true)
+        requestFullTurn(at: now)
         context.isShuttingDown = true
         context.hasMoreWork = true
         self.shutdown.begin(now: now.boot, slack: context.liveness.slack)

@@ -1,5 +1,6 @@
 public import Bytes
 public import Cluster
+public import Commands
 public import PeerProtocol
 public import RESP
 public import Raft
@@ -28,6 +29,8 @@ public struct NodeContext: ~Copyable {
     public let scriptMemory = ScriptMemory()
     /// Shared by the keyspaces of all data groups; nil with `storage-engine memory`.
     public let tier: ColdTier?
+    /// Shared by all replicas. Without it, every command counts as quick.
+    public let timer: CommandTimer?
     /// Replicas are loading their snapshots after the start. Clients get -LOADING.
     public var isLoading = false
     /// Replicas are replaying their logs after the start, so `isLoading` may still become true. The node is not ready yet.
@@ -43,7 +46,7 @@ public struct NodeContext: ~Copyable {
 
     public init(
         configuration: Configuration, limits: NodeLimits, versions: ClosedRange<UInt32>,
-        liveness: PairLiveness, tier: ColdTier? = nil,
+        liveness: PairLiveness, tier: ColdTier? = nil, timer: CommandTimer? = nil,
         seed: UInt64, now: ClockReading
     ) {
         limits.check()
@@ -51,6 +54,7 @@ public struct NodeContext: ~Copyable {
         self.limits = limits
         self.liveness = liveness
         self.tier = tier
+        self.timer = timer
         self.now = now
         random = SeededGenerator(seed: seed)
         diagnostics = Diagnostics(startedAt: now.boot)
@@ -152,6 +156,16 @@ public struct NodeContext: ~Copyable {
     }
 
     // MARK: Derived from the configuration
+
+    /// Gives a replica the settings that it keeps. Call it for a new replica, and whenever the cluster's settings change.
+    public func configure(_ replica: inout Replica) {
+        replica.timer = timer
+        replica.scripts.users = access.users
+        replica.scripts.acceptsRepeatedLibraries = configuration.redirectTo == .replicas
+        // Long enough for a busy client's next write to carry the notice: 3 ms by default.
+        replica.proposer.commitNoticeDelay = Interval(
+            nanoseconds: configuration.heartbeatInterval.nanoseconds / 25)
+    }
 
     /// This node's settings that affect applied state.
     public var loggedSettings: LoggedSettings {

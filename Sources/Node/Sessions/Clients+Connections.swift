@@ -320,6 +320,7 @@ extension Clients {
         let waits =
             sessions[index].pipeline.wait != .nothing
             || sessions[index].pipeline.blockedSince != nil
+            || sessions[index].input.yieldedInTurn == dispatcher.turn
             || dispatcher.pause.isActive && sessions[index].input.isParsed
             || sessions[index].unsentBytes > sessions[index].flow.allowance
         let isFull =

@@ -166,11 +166,13 @@ extension Clients {
         let index = sessions.index(of: item.session)
         let reply = response.extracting(ahead..<response.count)
         dispatcher.keyProfile?.noteReply(bytes: reply.count, to: item.session, ticket: item.ticket)
+        var hasEffect = false
         if ahead > 0 {
             var transaction: TransactionQueue?
             if let index { transaction = sessions[index].pipeline.completing }
             let calls = dispatcher.announce(
                 response.extracting(0..<ahead), within: transaction, &context)
+            hasEffect = calls.hasEffect
             if let index {
                 dispatcher.audit(calls, of: &sessions[index], &context)
             } else {
@@ -181,7 +183,7 @@ extension Clients {
             script.ticket == item.ticket
         {
             sessions[index].pipeline.observedScript = nil
-            dispatcher.habits.note(script.slot, ahead: response.extracting(0..<ahead))
+            dispatcher.habits.note(script.slot, hasEffect: hasEffect)
         }
         if let index, status == .tooLong {
             dispatcher.drop(&sessions[index], reason: .longReply, &context)

@@ -309,6 +309,8 @@ public struct Clients: ~Copyable {
         hostRequests.move(to: &outbox.hostRequests)
         dispatcher.gate.audit.flush(into: &outbox, context)
         dispatcher.bus.flush(&peers)
+        if !dispatcher.costs.news.isEmpty { sendCosts(&peers, context) }
+        dispatcher.turn += 1
     }
 
     /// Sends the phases of traced commands: `skein.trace`, the token, and microseconds in queue, sync, replication and apply.

@@ -44,6 +44,7 @@ public struct Snapshotter: ~Copyable {
     /// How long followers wait for a snapshot that is only an optimization, and the cooldown before they wait again.
     private static let awaitTime = Interval.seconds(10)
     private static let awaitPause = Interval.seconds(30)
+    private let addressOnly = AddressOnly()
 
     public init(listed: [SnapshotSummary], now: ClockReading) {
         self.listed = listed

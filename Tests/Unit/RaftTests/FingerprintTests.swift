@@ -11,7 +11,8 @@ import Testing
         // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one. And `isWarmingUp`.
         // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
         // And `slack`, `estimate` and `windowScale`: none has distant peers. And `electionStep`: none times its syncs.
-        #expect(MemoryLayout<RaftCore>.size == 1066)
+        // And `notices`: none defers a commit notice.
+        #expect(MemoryLayout<RaftCore>.size == 1114)
         #expect(MemoryLayout<Progress>.size == 272)
         #expect(MemoryLayout<Durability>.size == 104)
         #expect(MemoryLayout<PairLiveness.Peer>.size == 376)

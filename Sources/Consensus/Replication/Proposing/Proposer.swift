@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 internal import Commands
 internal import Raft
 internal import Slots
@@ -14,9 +14,13 @@ public struct Proposer: ~Copyable {
         var hasScripts = false
         /// When the oldest of them was queued.
         var queuedAt: Instant?
+        /// Another node waits for some of them, or for the waiters in front of them.
+        var isAwaitedByPeers = false
     }
 
     var pending = Pending()
+    /// How late followers may learn of the commit of commands that only this node waits for.
+    public var commitNoticeDelay = Interval(nanoseconds: 0)
     /// Times of the entries in flight, for INFO.
     public var timeline = WriteTimeline()
     /// The core refused an entry in this turn, so no later one may overtake it.
@@ -102,6 +106,9 @@ public struct Proposer: ~Copyable {
             to: &payload)
         payload.append(pending.runs.readable)
         let isTaken = propose(.commands, payload.readable, moment, &core, &effects)
+        if isTaken, !pending.isAwaitedByPeers, commitNoticeDelay.nanoseconds > 0 {
+            core.deferCommitNotice(by: commitNoticeDelay)
+        }
         payload.removeAll(keepingCapacityUpTo: 1 << 20)
         scratch = payload
         dropPending()
@@ -116,6 +123,7 @@ public struct Proposer: ~Copyable {
         var rest = batch.rest()
         rest.append(pending.runs.readable)
         pending.runs = rest
+        pending.isAwaitedByPeers = !pending.runs.isEmpty
         // Only a batch can divide them among several entries.
         pending.hasScripts =
             pending.runs.count > ReplicationLimits.batchEntryBytes
@@ -135,6 +143,7 @@ public struct Proposer: ~Copyable {
         pending.runs.removeAll(keepingCapacityUpTo: 1 << 20)
         pending.hasScripts = false
         pending.queuedAt = nil
+        pending.isAwaitedByPeers = false
     }
 
     /// The core accepts no entry: the origins must send everything again.

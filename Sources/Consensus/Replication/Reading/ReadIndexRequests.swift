@@ -78,6 +78,7 @@ public struct ReadIndexRequests {
         guard isTimed || waiting.contains(where: { $0.round == 0 && $0.index == 0 }) else { return }
         let hasLease = core.holdsLease(now: moment.now, liveness: moment.liveness)
         let round = hasLease ? 0 : core.beginReadRound()
+        core.expediteCommitNotices()
         var left: [Waiting] = []
         for var request in waiting {
             if request.round == 0, isTimed || request.index != .max {

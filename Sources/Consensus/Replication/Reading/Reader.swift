@@ -168,6 +168,7 @@ public struct Reader: ~Copyable {
         if defersPeers, backlog.first?.origin != delivery.here { return nil }
         let round = clock == nil ? .max : core.confirmedReadRound
         var prefetched = 0
+        let share = TimeShare(of: state.context.timer)
         while let item = backlog.first {
             guard item.round > 0, item.round <= round, item.index <= state.applied else {
                 return nil
@@ -188,7 +189,9 @@ public struct Reader: ~Copyable {
             }
             let start = state.context.reply.bytes.count
             let derivedState = backlog.isOfQueries ? state.context.derivedStateIfNeeded() : nil
-            if start > ReplicationLimits.replyBytesAtOnce || derivedState?.mayServe == false {
+            if start > ReplicationLimits.replyBytesAtOnce || derivedState?.mayServe == false
+                || share.isUsedUp
+            {
                 hasMoreToServe = true
                 return nil
             }

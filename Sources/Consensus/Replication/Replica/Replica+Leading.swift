@@ -73,6 +73,7 @@ extension Replica {
         } else if proposer.pendingBytes > 0, proposer.pendingBytes + run.count > entryBytes {
             guard proposeRuns(moment) == .proposed || isHeldByScripts else { return false }
         }
+        if queuedAt == nil { proposer.pending.isAwaitedByPeers = true }
         proposer.append(run, queuedAt: queuedAt ?? moment.now, refusing: refusal, state)
         return true
     }
@@ -220,6 +221,7 @@ extension Replica {
         let entry = nextEntry
         let named = waiters.prepend(to: &proposer.pending.runs, moment, entry, state, &delivery)
         guard proposer.pendingBytes > 0 else { return .proposed }
+        if proposer.pendingBytes > commandBytes { proposer.pending.isAwaitedByPeers = true }
         state.expireWatches(now: moment.now)
         if state.context.watched != nil,
             !entry.validateWatches(in: &proposer.pending.runs, at: time, state)

@@ -76,6 +76,12 @@ public struct Replica: ~Copyable {
         set { state.context.countReceivers = newValue }
     }
 
+    /// Measures the commands that may be slow.
+    public var timer: CommandTimer? {
+        get { state.context.timer }
+        set { state.context.timer = newValue }
+    }
+
     public var group: GroupID { state.group }
     /// Whether this replica leads and serves, which a witness never does.
     public var isLeader: Bool { core.role == .leader && !isWitness }

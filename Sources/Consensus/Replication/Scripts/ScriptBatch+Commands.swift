@@ -2,6 +2,7 @@ internal import Bytes
 internal import Commands
 internal import RESP
 internal import Scripting
+internal import Slots
 internal import Store
 
 /// Turns the commands of a batch into log entries, one by one.
@@ -151,6 +152,7 @@ extension ScriptBatch {
         -> Bool
     {
         if isTransaction { return LoggedTransaction.owns(command, state.slots) }
+        if state.slots == .all { return true }
         guard case .found(let spec) = CommandTable.resolve(command) else { return false }
         return ReplicatedState.owns(command, spec, state.slots)
     }

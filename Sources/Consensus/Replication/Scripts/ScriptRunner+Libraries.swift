@@ -24,7 +24,7 @@ extension ScriptRunner {
     mutating func loadScript(
         _ body: Span<UInt8>, _ task: inout ScriptTask, _ state: inout ReplicatedState
     ) throws(ScriptProblem) {
-        let digest = try ScriptMachine.digest(of: body)
+        let digest = try machine.digest(of: body)
         guard !state.context.scripts.contains(digest) else {
             return adopt(script: body.copied, digest, in: &task, &state)
         }

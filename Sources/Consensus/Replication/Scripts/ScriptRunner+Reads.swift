@@ -41,11 +41,14 @@ extension ScriptRunner {
             readEffects.removeAll()
             readReply.bytes.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
         }
-        let granted = instructions
+        let (granted, start) = (instructions, state.context.timer?.now)
         swap(&state.context.reply, &readReply)
         let progress = machine.resume(
             instructions: &instructions, &state.context, &readEffects)
         swap(&state.context.reply, &readReply)
+        if let start, let timer = state.context.timer {
+            timer.add(timer.now - start, to: spec.costKey(of: request))
+        }
         readInstructions -= granted - instructions
         if machine.isRunning { machine.abandon() }
         guard progress == .finished, !readReply.isCut, readEffects.lines.isEmpty
@@ -65,7 +68,8 @@ extension ScriptRunner {
             callFunction(request, call, &state)
             return true
         }
-        let digest = spec.script == .evaluate ? SHA1(of: request[1]) : SHA1(hex: request[1])
+        let digest =
+            spec.script == .evaluate ? try? machine.digest(of: request[1]) : SHA1(hex: request[1])
         guard let digest, let body = state.context.scripts.body(of: digest) else { return false }
         machine.start(call, request, body: body.span, named: digest)
         return true

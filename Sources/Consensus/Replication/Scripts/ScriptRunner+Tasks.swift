@@ -28,7 +28,12 @@ extension ScriptRunner {
             task.sample = state.sampler.beginSample()
         }
         swap(&state.context.reply, &task.reply)
+        let start = state.context.timer?.now
         let isDone = execute(&task, &state)
+        if let start, let timer = state.context.timer {
+            task.time = task.time + (timer.now - start)
+            if isDone { timer.add(task.time, to: task.costKey) }
+        }
         swap(&state.context.reply, &task.reply)
         if !task.effects.lines.isEmpty { task.effects.takeLines(into: &logLines) }
         if task.remote?.question != nil {
@@ -137,6 +142,7 @@ extension ScriptRunner {
         state.context.lookedAt = 0
         state.context.allocation.speculation.beginCommand()
         task.sample?.add(request, spec)
+        task.costKey = spec.costKey(of: request)
         let seed = task.seeds.next()
         state.context.random = SeededGenerator(seed: seed)
         if let script = spec.script { return begin(script, request, spec, &task, &state) }
@@ -201,7 +207,7 @@ extension ScriptRunner {
     ) throws(ScriptProblem) {
         switch script {
         case .evaluate:
-            let digest = try ScriptMachine.digest(of: request[1])
+            let digest = try machine.digest(of: request[1])
             if !state.context.scripts.contains(digest) {
                 task.pending = .evaluated(request[1].copied)
             }

@@ -56,6 +56,10 @@ struct ScriptTask: ~Copyable {
     var remote: RemoteCalls?
     /// Collects its keys, if it is sampled.
     var sample: KeySample?
+    /// What its turns so far have taken, and the kind of its last command.
+    var time = Interval(nanoseconds: 0)
+    var costKey: CostKey = 0
+    private let addressOnly = AddressOnly()
 
     init(
         _ request: Request, isTransaction: Bool, flags: LoggedCommand.Flags, database: Int,

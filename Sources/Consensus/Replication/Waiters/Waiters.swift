@@ -118,6 +118,7 @@ struct Waiters: ~Copyable {
     var offers = Offers()
     /// False while the cluster's version allows nodes that do not understand offers.
     var makesOffers = false
+    private let addressOnly = AddressOnly()
 
     init(term: Term = 0) { self.term = term }
 

@@ -114,7 +114,7 @@ public struct CallReport: Sendable {
 
     /// - Parameter name: `get` or `object|encoding`.
     private static func command(named name: Span<UInt8>) -> Int? {
-        if let id = CommandTable.id(named: name) { return id }
+        if let spec = CommandTable.lookup(name) { return spec.id }
         guard let bar = name.indices.first(where: { name[$0] == UInt8(ascii: "|") }) else {
             return nil
         }

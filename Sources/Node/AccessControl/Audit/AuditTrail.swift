@@ -184,7 +184,9 @@ public struct AuditTrail {
     }
 
     /// Whether a script's calls of the command with this id must be passed to `record`.
-    public func recordsCalls(of command: Int) -> Bool { isOn || OperatorActions.isFlush(command) }
+    public static func recordsCalls(of command: Int, isOn: Bool) -> Bool {
+        isOn || OperatorActions.isFlush(command)
+    }
 
     /// Records that a script has called a command, also as an operator's action. Its arguments do not reach this node.
     ///

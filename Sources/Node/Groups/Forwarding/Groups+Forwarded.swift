@@ -74,7 +74,8 @@ extension Groups {
             )
         case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
             .compressed, .request, .reply, .readReply, .readIndex, .readIndexReply,
-            .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply, .cut:
+            .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply, .cut,
+            .commandCosts:
             invariantFailed("\(kind) is no frame for a replica")
         }
     }
@@ -251,9 +252,10 @@ extension Groups {
         swap(&decoder, &self.decoder)
         defer { swap(&decoder, &self.decoder) }
         let replies = provisional.count
+        let share = TimeShare(of: context.timer)
         for offset in 0..<header.count {
             let command = try LoggedCommand(from: &reader)
-            if context.clientMemory.isFullOfPeerReplies {
+            if context.clientMemory.isFullOfPeerReplies || share.isUsedUp {
                 // Once one read is in the backlog, the following ones go there, too, to keep their
                 // order.
                 replicas[group].add(

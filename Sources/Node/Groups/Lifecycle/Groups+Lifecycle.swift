@@ -163,7 +163,7 @@ extension Groups {
             Replica(
                 core: core, state: state, seed: context.random.next(),
                 scriptMemory: context.scriptMemory))
-        replicas[group].scripts.users = context.access.users
+        context.configure(&replicas[group])
         if context.cluster.mayLackEntries { replicas[group].silence(now: context.now.boot) }
         if doubtsLog(of: group, context) { replicas[group].distrustLog(now: context.now.boot) }
         events.append(.replicaAdded(group))

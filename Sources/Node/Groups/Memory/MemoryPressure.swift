@@ -37,7 +37,7 @@ struct MemoryPressure {
     /// The keys exceed the limit, and writes must wait for eviction.
     private(set) var holdsWrites = false
 
-    /// Call once per turn, before the leaders propose.
+    /// Call in the phase `memory`, before the leaders propose.
     ///
     /// - Parameter usedBytes: the size of this node's keys, without garbage and without read replicas.
     mutating func update(

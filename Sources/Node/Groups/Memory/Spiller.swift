@@ -44,7 +44,7 @@ public struct Spiller {
     public private(set) var status = Status.ok
     private var warnAt = Instant(nanoseconds: .min)
 
-    /// Call once per turn, before the leaders propose.
+    /// Call in the phase `memory`, before the leaders propose.
     ///
     /// - Parameters:
     ///   - usedBytes: the size of this node's keys, without garbage.

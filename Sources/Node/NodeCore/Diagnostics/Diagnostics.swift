@@ -87,7 +87,8 @@ public struct Diagnostics: ~Copyable {
         commands.advance(to: now)
     }
 
-    public mutating func turnEnded(at now: Instant, used: Interval) {
+    /// See `TurnTimes.end`.
+    public mutating func turnEnded(at now: Instant, used: Interval) -> Interval {
         turns.end(at: now, used: used)
     }
 

@@ -20,14 +20,17 @@ public struct TurnTimes {
     }
 
     /// - Parameter used: CPU time of the loop's thread since the previous turn ended.
-    public mutating func end(at now: Instant, used: Interval) {
-        guard let start else { return }
+    /// - Returns: for how long the thread has not run during the turn.
+    @discardableResult
+    public mutating func end(at now: Instant, used: Interval) -> Interval {
+        guard let start else { return Interval(nanoseconds: 0) }
         self.start = nil
         let time = max(now - start, Interval(nanoseconds: 0))
         count += 1
         total = total + time
         longest = max(longest, time)
         busiest = max(busiest, min(used, time))
+        return time - min(used, time)
     }
 
     public func checkInvariants() {

@@ -70,6 +70,8 @@ extension Dispatcher {
     struct AuditedCalls {
         var denials: [Denial] = []
         var counts: [CallReport.Count] = []
+        /// Whether they have called a command that writes or publishes.
+        var hasEffect = false
     }
 
     mutating func audit(
@@ -105,10 +107,14 @@ extension Dispatcher {
     {
         var calls = AuditedCalls()
         var reader = ByteReader(encoded)
+        let isAudited = gate.audit.isOn
         do throws(DecodeError) {
             try CallReport.readCounts(from: &reader) {
                 context.diagnostics.commands.add($0)
-                if gate.audit.recordsCalls(of: $0.command) { calls.counts.append($0) }
+                if AuditTrail.recordsCalls(of: $0.command, isOn: isAudited) {
+                    calls.counts.append($0)
+                }
+                if CommandTable.all[$0.command].hasEffect { calls.hasEffect = true }
             }
             while reader.remaining > 0 {
                 let line = try reader.readLengthPrefixed()

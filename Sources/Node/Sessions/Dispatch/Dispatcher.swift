@@ -27,6 +27,9 @@ struct Dispatcher: ~Copyable {
     var waiting = WaitingSessions()
     var monitors = Monitors()
     var habits = ScriptHabits()
+    var costs = CommandCosts()
+    /// The number of the current turn, and of the last one in which a session used up its slice.
+    var (turn, lastYield): (Int, Int) = (1, -1)
     var bus: MessageBus
     var gate: Gatekeeper
     var consumers: ChangeConsumers
@@ -63,6 +66,7 @@ struct Dispatcher: ~Copyable {
         _ session: inout Session, mayRead: Bool, _ router: inout Router,
         _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> ExecutionStop {
+        guard session.input.yieldedInTurn != turn else { return .shared }
         var input = session.input.bytes.take()
         var parser = RequestParser()
         swap(&session.input.parser, &parser)
@@ -71,10 +75,11 @@ struct Dispatcher: ~Copyable {
             swap(&session.input.parser, &parser)
             if session.pipeline.batch != nil { submitBatch(of: &session, &router, &context) }
         }
-        var shared = 0
+        var (shared, prefetched) = (0, 0)
         parser.limits.isUnauthenticated = session.isUnauthenticated
         session.input.isPostponed = false
         while !session.isClosing, !session.lists.isDraining, !holdsForOutput(&session, context),
+            !holdsForWork(&session, context),
             parse(&session, &input, &parser, &context)
         {
             let consumed = parser.consumed
@@ -86,7 +91,13 @@ struct Dispatcher: ~Copyable {
                 session.input.wasDenied = false
                 skip(&session, &input, &parser)
                 shared += consumed
+                guard session.input.cursor < input.count else { break }
                 if shared > context.limits.sessionBytesPerTurn { return .shared }
+                if session.input.mayBeSlow, yields(&session, context) { return .shared }
+                if session.leaseMark != nil, session.input.cursor >= prefetched {
+                    prefetched = prefetchKeys(
+                        in: input.readable, of: session, router, reads.replicas)
+                }
             case .taken:
                 parser.reset()
                 takeOver(&session, &input, consumed: consumed, &router, &context)
@@ -107,7 +118,7 @@ struct Dispatcher: ~Copyable {
         mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
-        let outputBefore = session.output.count
+        let (outputBefore, inFlightBefore) = (session.output.count, session.pipeline.inFlight)
         let mayOpenBatch =
             input.count > parser.consumed && session.isSettled && router.onlyDataGroup == nil
         if mayOpenBatch { considerBatch(&session, input, router, reads.replicas, context) }
@@ -117,6 +128,16 @@ struct Dispatcher: ~Copyable {
         if mayOpenBatch, session.pipeline.inFlight == 0 { session.pipeline.batch = nil }
         if case .placeable(let group) = step {
             step = placeRead(&session, parser, input, group: group, &router, &reads, &context)
+        }
+        // A command without a pipeline needs no estimate.
+        if session.pipeline.inFlight > inFlightBefore,
+            inFlightBefore > 0 || input.count > parser.consumed
+        {
+            if session.input.mayBeSlow {
+                charge(parser.request(over: input), to: &session, router, reads.replicas, context)
+            } else {
+                session.pipeline.work.quickBytes += parser.consumed
+            }
         }
         switch step {
         case .done, .taken:
@@ -225,6 +246,7 @@ struct Dispatcher: ~Copyable {
     ) {
         session.info.lastActive = context.now.boot
         session.info.lastCommand = spec.id
+        session.input.mayBeSlow = spec.mayBeSlow || spec.id == CommandTable.onceID
         if spec.isWrite || spec.id == Self.execID || spec.id == CommandTable.onceID {
             session.consistency.noteWrite()
         }

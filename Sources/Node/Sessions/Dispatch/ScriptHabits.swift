@@ -19,16 +19,7 @@ struct ScriptHabits {
     func isRead(_ slot: UInt8) -> Bool { runs[Int(slot)] >= Self.runsNeeded }
 
     /// Notes a run through the log.
-    ///
-    /// - Parameter ahead: what preceded its reply: see `Announcement`.
-    mutating func note(_ slot: UInt8, ahead: Span<UInt8>) {
-        var hasEffect = false
-        if !ahead.isEmpty {
-            var reader = ByteReader(Announcement.calls(in: ahead))
-            try? CallReport.readCounts(from: &reader) {
-                if CommandTable.all[$0.command].hasEffect { hasEffect = true }
-            }
-        }
+    mutating func note(_ slot: UInt8, hasEffect: Bool) {
         let count = runs[Int(slot)]
         runs[Int(slot)] = hasEffect ? min(count, 0) : min(count + 1, Self.runsNeeded)
     }

@@ -12,9 +12,9 @@ public struct ClientInfo {
 
     /// Whether the client came to a TLS port, and must be told the TLS ports of other nodes.
     public internal(set) var isSecure = false
-    var name = ""
-    var libraryName = ""
-    var libraryVersion = ""
+    var name = "" { didSet { countNames() } }
+    var libraryName = "" { didSet { countNames() } }
+    var libraryVersion = "" { didSet { countNames() } }
     var noEvict = false
     /// CLIENT CAPA redirect.
     var acceptsRedirects = false
@@ -26,7 +26,11 @@ public struct ClientInfo {
     var commands: Int64 = 0
     var tags = RequestTags()
 
-    var nameBytes: Int { name.utf8.count + libraryName.utf8.count + libraryVersion.utf8.count }
+    private(set) var nameBytes = 0
+
+    private mutating func countNames() {
+        nameBytes = name.utf8.count + libraryName.utf8.count + libraryVersion.utf8.count
+    }
 }
 
 /// Names that clients choose for themselves.

@@ -34,6 +34,7 @@ public struct Pipeline: ~Copyable {
     var inFlight = 0
     var inProgress = InFlightCommands()
     var order = ReplyOrder()
+    var work = WorkWindow()
     /// The number of commands refused while earlier ones were in flight. Their errors follow the earlier replies.
     var refusedBehind = 0
     var gather: Gather?

@@ -17,6 +17,11 @@ struct SessionInput: ~Copyable {
     var hasEnded = false
     /// The permission check has refused the last command, so monitors must not see it.
     var wasDenied = false
+    /// Of the last command.
+    var mayBeSlow = false
+    /// The time of the commands that were executed in place since the session last yielded, and the turn in which it did.
+    var usedTime = Interval(nanoseconds: 0)
+    var yieldedInTurn = 0
     /// The host was told to stop reading from the socket.
     var isPaused = false
 }

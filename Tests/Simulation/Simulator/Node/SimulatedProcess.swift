@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import Commands
 internal import DequeModule
 @_spi(Admin) internal import Engine
 internal import Groups
@@ -34,6 +35,7 @@ final class SimulatedProcess {
     var inbox: Deque<Inbound> = []
     /// True between `beginTurn` and `endTurn`.
     private(set) var isTurning = false
+    private var hasTimer = false
     /// When the next turn is planned.
     var turnAt: Moment?
     /// When the turn and the current sync end, and when the next pings are due. An event scheduled
@@ -141,14 +143,19 @@ final class SimulatedProcess {
             promise: configuration.electionTimeout,
             drift: configuration.leaseDrift, busyLimit: configuration.busyLimit,
             diskStallLimit: configuration.diskStallLimit, now: now.boot)
+        let timer =
+            options.slowCommands > 0
+            ? CommandTimer(slowShare: options.slowCommands, seed: node.random.next()) : nil
         let engine = try Engine(
             configuration: configuration, admin: AdminCommands.self, recovered: recovered,
             snapshots: listing.snapshots,
             seed: node.random.next(), machine: node.machine, now: now, liveness: liveness,
-            tier: tier, limits: options.limits, versions: Hello.versions.lowerBound...node.version)
+            tier: tier, timer: timer, limits: options.limits,
+            versions: Hello.versions.lowerBound...node.version)
         let process = SimulatedProcess(
             life: node.life, engine: engine, liveness: liveness, snapshots: snapshots)
         process.findings = findings
+        process.hasTimer = timer != nil
         if tier != nil { process.store = store }
         return process
     }
@@ -254,6 +261,7 @@ final class SimulatedProcess {
         if let peak = peakKeyBytes { peakKeyBytes = max(peak, engine.keyBytes) }
         engine.endTurn(now: now)
         engine.checkSkippedPhases()
+        if hasTimer { engine.turnEnded(at: now.boot, used: .seconds(1)) }
         liveness.stampLoop(now: now.boot)
         var outbound = Outbound()
         drainLog(into: &outbound)
@@ -560,5 +568,16 @@ extension Configuration {
             configuration.splitMaxGroups = max(8, options.groups + 4)
         }
         return configuration
+    }
+}
+
+extension CommandTimer {
+    /// A timer that makes its times up. They do not advance the simulation's clock.
+    fileprivate convenience init(slowShare: Double, seed: UInt64) {
+        var (random, now) = (SeededGenerator(seed: seed), Instant(nanoseconds: 0))
+        self.init {
+            now = now + (random.happens(slowShare) ? .milliseconds(3) : .microseconds(1))
+            return now
+        }
     }
 }

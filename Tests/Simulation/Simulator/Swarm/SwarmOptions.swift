@@ -26,6 +26,8 @@ public struct SwarmOptions: Sendable {
     public var readLease = true
     /// `follower-reads yes` instead of `auto`.
     public var followerReads = false
+    /// The share of the commands that may be slow for which a `CommandTimer` reports milliseconds; with 0 there is no timer.
+    var slowCommands = 0.0
 
     public var network = NetworkOptions()
     public var disk = DiskOptions()
@@ -214,6 +216,8 @@ public struct SwarmOptions: Sendable {
         if replicationFactor < nodes + spares || !witnesses.isEmpty, reads.happens(0.4) {
             followerReads = true
         }
+        var times = SeededGenerator(seed: seed ^ 0x7469_6D65)
+        slowCommands = times.pick([0, 0, 0.02, 0.5])
         var loads = SeededGenerator(seed: seed ^ 0x6C6F_6164)
         if loads.happens(0.3) { limits.longLoadBytes = loads.pick([1, 5000]) }
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
@@ -436,6 +440,7 @@ public struct SwarmOptions: Sendable {
             + (maxMemory > 0 ? "maxmemory=\(maxMemory) \(eviction.rawValue) " : "")
             + (tiering.chance > 0 ? "tiering=\(tiering.chance) " : "")
             + (clientMemory > 0 ? "clientmemory=\(clientMemory) " : "")
+            + (slowCommands == 0 ? "" : "slow=\(slowCommands) ")
             + (limits == NodeLimits() ? "" : "limits=\(limits.summary) ")
             + "request=\(requestTimeout.milliseconds)ms election=\(electionTimeout.milliseconds)ms pipeline=\(client.pipelineMax) "
             + "queue=\(queueWaitLimit.milliseconds)ms once=\(onceMaxSize),\(onceTimeout.milliseconds)ms "

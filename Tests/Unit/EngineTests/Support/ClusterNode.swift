@@ -1,4 +1,5 @@
 import Bytes
+import Commands
 import Engine
 import NodeAdmin
 import Raft
@@ -40,6 +41,9 @@ final class ClusterNode {
     /// While this is set, the snapshot thread reports nothing: a node that starts keeps loading.
     var isSnapshotThreadStalled = false
     var limits = NodeLimits()
+    var hasTimer = false
+    /// What each command that may be slow takes, by the node's `CommandTimer`.
+    var commandTime = Interval(nanoseconds: 0)
 
     init(index: Int, seed: UInt64, configuration: Configuration) {
         self.index = index
@@ -65,11 +69,16 @@ final class ClusterNode {
             promise: configuration.electionTimeout,
             drift: configuration.leaseDrift, busyLimit: configuration.busyLimit,
             diskStallLimit: configuration.diskStallLimit, now: now.boot)
+        var time = now.boot
+        let timer = CommandTimer { [unowned self] in
+            time = time + commandTime
+            return time
+        }
         let engine = try Engine(
             configuration: configuration, admin: AdminCommands.self, recovered: recovered,
             snapshots: try executor.list().snapshots,
             seed: seed &+ UInt64(index + 1) &* 1_000_003 &+ starts, machine: machine, now: now,
-            liveness: liveness, limits: limits, versions: versions)
+            liveness: liveness, timer: hasTimer ? timer : nil, limits: limits, versions: versions)
         exit = nil
         process = NodeProcess(engine, liveness, executor)
     }

@@ -54,6 +54,7 @@ final class EngineCluster {
     init(
         nodes count: Int = 3, groups: Int = 1, seed: UInt64 = 0,
         versions: [ClosedRange<UInt32>] = [], limits: NodeLimits = NodeLimits(),
+        hasTimers: Bool = false,
         _ change: (inout Configuration) -> Void = { _ in }
     ) throws {
         nodes = (0..<count).map { index in
@@ -71,6 +72,7 @@ final class EngineCluster {
         for (node, spoken) in zip(nodes, versions) { node.versions = spoken }
         for node in nodes {
             node.limits = limits
+            node.hasTimer = hasTimers
             try node.start(now: now)
         }
     }
@@ -239,6 +241,7 @@ final class EngineCluster {
         process.engine.endTurn(now: reading(node))
         process.engine.checkSkippedPhases()
         carryOut(node, process)
+        if node.hasTimer { process.engine.turnEnded(at: now.boot, used: .seconds(1)) }
         if node.isDiskFast { finishDisk(node) }
         // Debug builds take milliseconds to look through the slots of a keyspace.
         node.process?.engine.checkInvariants(
@@ -256,6 +259,7 @@ final class EngineCluster {
         process.engine.endTurn(now: reading(node))
         process.engine.checkSkippedPhases()
         carryOut(node, process)
+        if node.hasTimer { process.engine.turnEnded(at: now.boot, used: .seconds(1)) }
     }
 
     private func carryOut(_ node: ClusterNode, _ process: NodeProcess) {

@@ -1,0 +1,98 @@
+internal import Bytes
+internal import Commands
+
+/// Estimates how long each kind of command takes, so that a pipeline has no more than a `WorkWindow` of work in flight.
+///
+/// A kind that this node does not know fills a window by itself. Its estimate halves with each full window that completes, as in TCP's slow
+/// start. The node that executes the commands may be another one. When they take more than a slice of its turn, it tells all nodes
+/// their mean time, which then holds for a while.
+struct CommandCosts {
+    private struct Cost {
+        var time = WorkWindow.size
+        /// Until then `time` is a measurement.
+        var heldUntil = Instant(nanoseconds: .min)
+    }
+
+    private static let holdTime = Interval.milliseconds(100)
+    /// So that a window has space for as many commands as a session may have in flight.
+    private static let timeMin = Interval(nanoseconds: WorkWindow.size.nanoseconds / 4096)
+    /// Commands on smaller values count proportionally less. For an unknown kind that is 10 ns per byte.
+    private static let largeOperandBytes = 512 << 10
+    /// The table starts over beyond this.
+    private static let kindsMax = 4096
+
+    private var costs: [CostKey: Cost] = [:]
+    /// The estimate for unknown kinds. It falls briefly while those are quick, or generated scripts could never be pipelined.
+    private var unknown = (time: WorkWindow.size, until: Instant(nanoseconds: .min))
+    /// Own measurements that the peers have not been told of.
+    var news: [(key: CostKey, time: Interval)] = []
+
+    /// - Parameter operandBytes: the size of the values that the command uses; nil if that is not known.
+    func estimate(_ key: CostKey, operandBytes: Int?, now: Instant) -> WorkWindow.Charge {
+        let cost = costs[key] ?? Cost(time: now < unknown.until ? unknown.time : WorkWindow.size)
+        var time = cost.time
+        if let operandBytes, operandBytes < Self.largeOperandBytes, cost.heldUntil <= now {
+            time = Interval(
+                nanoseconds: time.nanoseconds * Int64(operandBytes) / Int64(Self.largeOperandBytes))
+        }
+        return WorkWindow.Charge(key: key, time: time, fullTime: cost.time)
+    }
+
+    /// A full window has completed, in which this was the largest charge.
+    mutating func lower(_ charge: WorkWindow.Charge, now: Instant) {
+        let half = max(Self.timeMin, Interval(nanoseconds: charge.fullTime.nanoseconds / 2))
+        if let cost = costs[charge.key] {
+            // Another session may have lowered it already, or a measurement may have raised it.
+            guard cost.heldUntil <= now, cost.time == charge.fullTime else { return }
+        } else {
+            unknown = (half, now + Self.holdTime)
+        }
+        store(Cost(time: min(half, WorkWindow.size)), for: charge.key)
+    }
+
+    /// Takes a measurement. Returns false if the peers need not be told, because they have had a similar one lately.
+    @discardableResult
+    mutating func measured(_ time: Interval, of key: CostKey, now: Instant) -> Bool {
+        unknown.until = now
+        let time = min(time, WorkWindow.size)
+        if let cost = costs[key], time <= cost.time + cost.time,
+            now + Interval(nanoseconds: Self.holdTime.nanoseconds / 2) < cost.heldUntil
+        {
+            return false
+        }
+        store(Cost(time: time, heldUntil: now + Self.holdTime), for: key)
+        return true
+    }
+
+    private mutating func store(_ cost: Cost, for key: CostKey) {
+        if costs.count >= Self.kindsMax { costs.removeAll() }
+        costs[key] = cost
+    }
+}
+
+/// The estimated time of the commands that a session has queued since its pipeline was last empty.
+///
+/// Replicas apply an entry whole, and reads wait for all committed entries. So slow writes can be bounded only before they enter the log.
+/// A session with a full window sends nothing until all its replies have arrived.
+struct WorkWindow {
+    struct Charge {
+        let key: CostKey
+        let time: Interval
+        /// The estimate for large values, from which `time` was derived.
+        let fullTime: Interval
+    }
+
+    static var size: Interval { .milliseconds(5) }
+
+    private var time = Interval(nanoseconds: 0)
+    private(set) var largest: Charge?
+    /// Bytes of the commands that were not charged. They may fill the values of later ones.
+    var quickBytes = 0
+
+    var isFull: Bool { time >= Self.size }
+
+    mutating func add(_ charge: Charge) {
+        time = time + charge.time
+        if charge.time > largest?.time ?? Interval(nanoseconds: 0) { largest = charge }
+    }
+}
