@@ -47,14 +47,30 @@ import Testing
         #expect([0, 2, 60].map(host.diskShare) == [400, 200, 200])
     }
 
-    @Test func `defragmentation waits while new keys fill the holes`() {
+    /// - Parameter flushed: the size right after a flush, whose garbage may not be freed yet.
+    @Test(arguments: [0, 800])
+    func `defragmentation waits while new keys fill the holes`(flushed: Int) {
         var defragmenter = Defragmenter()
-        let sizes = [1000, 0, 50, 100, 150, 200, 250, 250, 250, 250]
+        let sizes = [1000, flushed, 50, 100, 150, 200, 250, 250, 250, 250]
         let freed = sizes.enumerated().map { second, bytes in
             let now = Instant(nanoseconds: 0) + .seconds(Int64(second))
             return defragmenter.takeDue(keyBytes: bytes, atLeast: 1, now: now)
         }
         #expect(freed == Array(repeating: nil, count: 9) + [750])
+    }
+
+    @Test func `defragmentation gives way to new keys, and is repeated later`() {
+        var (defragmenter, now) = (Defragmenter(), Instant(nanoseconds: 0))
+        func freed(_ sizes: [Int]) -> [Int] {
+            sizes.compactMap {
+                now = now + .seconds(3)
+                return defragmenter.takeDue(keyBytes: $0, atLeast: 1, now: now)
+            }
+        }
+        #expect(freed([1000, 200, 200]) == [800])
+        let isAbandoned = [250, 251].map { defragmenter.abandons(keyBytes: $0) }
+        #expect(isAbandoned == [false, true])
+        #expect(freed([300, 300, 300]) == [700])
     }
 
     @Test func `after a split, the disk must hold both halves beside the old snapshot`() {

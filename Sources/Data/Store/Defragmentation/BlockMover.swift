@@ -23,7 +23,7 @@ struct BlockMover: ~Copyable {
     private var lots: [UInt]
     private(set) var heldCount = 0
     private var heldBytes = 0
-    /// Nothing moves any more when so much is held.
+    /// Nothing moves any more when so much is held. What exceeds the holes is new memory, as when they are too small for the blocks.
     private let heldBytesMax: Int
 
     /// - Parameters:
@@ -36,7 +36,7 @@ struct BlockMover: ~Copyable {
         // Some regions must remain, or no offer would do.
         let count = min(Self.lotCount * holeBytes / (holeBytes + liveBytes), Self.lotCount * 7 / 8)
         lots = Array(repeating: 0, count: count)
-        heldBytesMax = 2 * holeBytes
+        heldBytesMax = holeBytes + holeBytes / 16
     }
 
     deinit {

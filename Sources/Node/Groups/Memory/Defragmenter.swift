@@ -7,8 +7,8 @@ internal import Store
 /// Schedules defragmentation of the keys' memory, and tracks its progress.
 ///
 /// A pass is due once the keys' memory usage has stayed an eighth below its peak for `timeout`. The work is therefore
-/// proportional to the memory freed, and a queue that fills and drains causes none. It waits while the keys grow: a pass holds on to
-/// most of the holes, so new keys would make the heap grow.
+/// proportional to the memory freed, and a queue that fills and drains causes none. A pass holds on to most of the holes, so new keys
+/// would make the heap grow. It therefore waits while the keys grow, and is abandoned if they begin to.
 public struct Defragmenter {
     /// A class, so that the pass is not stored inline in `Groups`.
     private final class Pass {
@@ -26,8 +26,11 @@ public struct Defragmenter {
 
     /// The keys' peak memory usage since the last pass began.
     private var peakBytes = 0
-    /// When the next pass begins, unless the keys grow again; and their size when that was decided.
+    /// When the next pass begins, unless the keys grow again; and their lowest size since that was decided. It falls while the
+    /// garbage of a flush is freed.
     private var due: (at: Instant, keyBytes: Int)?
+    /// What the last pass has counted on.
+    private var begun = (keyBytes: 0, peakBytes: 0)
     private var pass: Pass?
     /// Whether the pass can continue immediately.
     private(set) var hasWork = false
@@ -44,11 +47,21 @@ public struct Defragmenter {
         }
         if let due, keyBytes - due.keyBytes > freed / 64 { self.due = nil }
         let next = due ?? (now + Self.timeout, keyBytes)
-        due = next
+        due = (next.at, min(next.keyBytes, keyBytes))
         guard now >= next.at, !isRunning else { return nil }
+        begun = (keyBytes, peakBytes)
         peakBytes = keyBytes
         due = nil
         return freed
+    }
+
+    /// Whether the keys have grown so much that the pass must end. It is then due again once they have stopped.
+    mutating func abandons(keyBytes: Int) -> Bool {
+        guard keyBytes - begun.keyBytes > (begun.peakBytes - begun.keyBytes) / 16 else {
+            return false
+        }
+        peakBytes = max(peakBytes, begun.peakBytes)
+        return true
     }
 }
 
@@ -70,6 +83,7 @@ extension Defragmenter {
         }
         guard let pass = self.pass else { return }
         self.hasWork = true
+        if !pass.groups.isEmpty, abandons(keyBytes: keyBytes) { pass.groups = [] }
         guard let group = pass.groups.last else { return release(pass, &freedMemory, context) }
         guard replicas.contains(group) else {
             pass.blocks.abandonKeyspace()
