@@ -59,6 +59,8 @@ extension EngineCluster {
                 cluster.run { cluster.lines.count { $0.contains("snapshot-begin id=g1") } > bit })
             cluster.nodes[leader].isSnapshotThreadStalled = true
             #expect(cluster.ask("SETBIT a \(bit) 1\r\n", other) == ":0\r\n")
+            // A follower replies to a write when it has applied it. Only a read needs the leader's state.
+            #expect(cluster.ask("GETBIT a \(bit)\r\n", other) == ":1\r\n")
             cluster.nodes[leader].isSnapshotThreadStalled = false
         }
         #expect(cluster.run { cluster.lines.contains { $0.contains("snapshot-durable id=g1") } })
