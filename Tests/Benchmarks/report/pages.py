@@ -105,8 +105,9 @@ def growth(comparisons, sizes):
     rows = [[label, number(median([each for loads in comparisons.values() if label in loads for each in list(loads[label].values())[-1]])),
              *(cell(loads.get(label)) for loads in comparisons.values())] for label in labels]
     busy = ["%.0f %%" % (100 * max(median(servers["grown"], "busy") for servers in loads.values())) for loads in comparisons.values()]
+    baseline = "3 nodes or Valkey" if any("Valkey" in label for label in labels) else "3 nodes"
     return "Each node has %g of a core, and each cluster about %d MB of values.\n\n" % (sizes["cores"], sizes["growth_megabytes"]) + table(
-        ["", "3 nodes or Valkey, requests/s", *("%s nodes" % size for size in comparisons)], [*rows, ["the whole machine was busy, at most", "", *busy]])
+        ["", baseline + ", requests/s", *("%s nodes" % size for size in comparisons)], [*rows, ["the whole machine was busy, at most", "", *busy]])
 
 
 def failover(rows):
