@@ -8,16 +8,17 @@ import pytest
 from Tests.Benchmarks.instructions import REQUESTS, CountedNodes
 from .harness.site import temporary_site
 
-# Thousands of instructions by request, clients and pipeline. They allow for a tenth more than was measured.
+# Thousands of instructions by request, clients and pipeline. They allow for a tenth more than was measured, and for more with a lone
+# client, whose count includes periodic work on a busy machine.
 ONE_NODE = {
-    ("get", 1, 1): 21, ("get", 50, 1): 10.6, ("get", 50, 16): 5.3,
-    ("set", 1, 1): 65, ("set", 50, 1): 19.4, ("set", 50, 16): 13.5,
-    ("script", 1, 1): 130, ("script", 50, 1): 66,
+    ("get", 1, 1): 19.5, ("get", 50, 1): 9.1, ("get", 50, 16): 5.3,
+    ("set", 1, 1): 62, ("set", 50, 1): 17.4, ("set", 50, 16): 12.4,
+    ("script", 1, 1): 120, ("script", 50, 1): 60,
 }
 CLUSTERS = {
     "one-node": (1, [], ONE_NODE),
-    "sixteen-groups": (1, ["initial-groups 16", "auto-merge no"], {("get", 1, 1): 21, ("set", 1, 1): 67}),
-    "three-nodes": (3, [], {("set", 1, 1): 295}),
+    "sixteen-groups": (1, ["initial-groups 16", "auto-merge no"], {("get", 1, 1): 20, ("set", 1, 1): 64}),
+    "three-nodes": (3, [], {("set", 1, 1): 265}),
 }
 ATTEMPTS = 4
 
