@@ -2,7 +2,7 @@
 measured, every node is capped at the same share of a core, as if each had a small machine of its own, and has the same number of clients.
 Plain clients use all nodes. Clients in cluster mode are `redis-benchmark --cluster`. Six nodes are also compared with a Valkey Cluster of six.
 
-"CPU us" is the processor time of all nodes per request. "busy" is the share of the whole machine that was in use while the
+"CPU us" is the CPU time of all nodes per request. "busy" is the share of the whole machine that was in use while the
 grown cluster ran: near 100 % the machine was the limit, and --cores must be lower."""
 
 import contextlib

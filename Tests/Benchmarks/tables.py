@@ -61,9 +61,9 @@ def table_parser(mode, description, minima, clients):
     return parser
 
 
-def cluster(cleanup, options, name, count, *directives, binary=None):
+def cluster(cleanup, options, name, count, *directives):
     """Starts a cluster that has all keys of the workloads, with clients on all nodes."""
-    nodes = Skein(count, *as_arguments([*directives, *options.directive]), parent=options.dir, binary=binary)
+    nodes = Skein(count, *as_arguments([*directives, *options.directive]), parent=options.dir)
     cleanup.callback(nodes.stop)
     fill_keys(nodes.base)
     return TimedContender(name, nodes, list(nodes.ports), nodes.pids())
