@@ -167,18 +167,9 @@ public struct Route: ~Copyable {
     mutating func restartStuck(timeout: Interval, requestTimeout: Interval, now: Instant) -> Bool {
         let forWrites = Backoff.writes(first: timeout, requestTimeout: requestTimeout)
         let forReads = Backoff.reads(first: timeout, requestTimeout: requestTimeout)
-        var isStuck = false
-        if writes.restartIfStuck(forWrites, now: now) {
-            isStuck = true
-        }
-        if reads.restartIfStuck(forReads, now: now) {
-            reads.partialReply.removeAll()
-            isStuck = true
-        }
-        if followerReads.queue.restartIfStuck(forReads, now: now) {
-            followerReads.queue.partialReply.removeAll()
-            isStuck = true
-        }
+        var isStuck = writes.restartIfStuck(forWrites, now: now)
+        if reads.restartIfStuck(forReads, now: now) { isStuck = true }
+        if followerReads.queue.restartIfStuck(forReads, now: now) { isStuck = true }
         if largeCommands.restartStuck(timeout: timeout, atMost: forWrites.longest, now: now) {
             isStuck = true
         }
@@ -269,8 +260,6 @@ public struct Route: ~Copyable {
         writes.restart(now: now)
         reads.restart(now: now)
         followerReads.queue.restart(now: now)
-        reads.partialReply.removeAll()
-        followerReads.queue.partialReply.removeAll()
         largeCommands.restart()
     }
 

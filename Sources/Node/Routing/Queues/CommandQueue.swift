@@ -70,7 +70,9 @@ public struct CommandQueue: ~Copyable {
 
     private static let streamStep: UInt64 = 4
 
-    /// - Parameter place: this queue's index among the queues of its route, below `streamStep`.
+    private var holdsReads: Bool { stream % Self.streamStep != 1 }
+
+    /// - Parameter place: this queue's index among the queues of its route, below `streamStep`. Writes have 0.
     init(_ place: UInt64 = 0) {
         invariant(place < Self.streamStep, "more queues than stream numbers")
         stream = 1 + place
@@ -169,8 +171,9 @@ public struct CommandQueue: ~Copyable {
         return awaits(number) ? number : 0
     }
 
-    /// Begins a new stream, which retransmits all pending commands.
+    /// Begins a new stream, which retransmits all pending commands. Reads are executed again, so a partial reply to one is dropped.
     mutating func restart(now: Instant) {
+        if holdsReads { partialReply.removeAll() }
         stream += Self.streamStep
         position = 0
         sent = 0

@@ -38,7 +38,6 @@ struct ReplicaReads: ~Copyable {
     /// Sends all pending reads again, and ignores the replies to earlier copies.
     mutating func restart(now: Instant) {
         queue.restart(now: now)
-        queue.partialReply.removeAll()
         declined.removeAll()
         hasFailed = false
         restartedAt = now
