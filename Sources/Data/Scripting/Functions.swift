@@ -31,7 +31,7 @@ public enum Functions {
     }
 
     public static func delete(_ context: inout CommandContext, _ request: borrowing Request) {
-        if context.scripts.remove(library: request[2].copied) {
+        if context.scripts.delete(library: request[2].copied) {
             context.reply.ok()
         } else {
             context.reply.error("ERR Library not found")
@@ -137,7 +137,14 @@ public enum Functions {
     }
 
     /// What FUNCTION RESTORE is to do.
-    public enum RestorePolicy { case flush, append, replace }
+    public enum RestorePolicy {
+        case flush, append, replace
+        /// Like `append`, but a library that exists with the same code is accepted. See `sharedOption`.
+        case shared
+    }
+
+    /// A node adds this option to FUNCTION LOAD and RESTORE if a cluster client sends them to several masters of one group.
+    public static let sharedOption: StaticString = "skein.shared"
 
     /// Reads the arguments of FUNCTION RESTORE: the sources of the libraries, and what to do with
     /// those that exist.
@@ -156,6 +163,8 @@ public enum Functions {
                 policy = .flush
             } else if request.matches(3, "replace") {
                 policy = .replace
+            } else if request.matches(3, sharedOption) {
+                policy = .shared
             } else if !request.matches(3, "append") {
                 throw ScriptProblem(
                     text:

@@ -161,7 +161,6 @@ public struct NodeContext: ~Copyable {
     public func configure(_ replica: inout Replica) {
         replica.timer = timer
         replica.scripts.users = access.users
-        replica.scripts.acceptsRepeatedLibraries = configuration.redirectTo == .replicas
         // Long enough for a busy client's next write to carry the notice: 3 ms by default.
         replica.proposer.commitNoticeDelay = Interval(
             nanoseconds: configuration.heartbeatInterval.nanoseconds / 25)

@@ -48,11 +48,18 @@ extension ScriptRunner {
     mutating func loadLibrary(
         _ request: Request, _ task: inout ScriptTask, _ state: inout ReplicatedState
     ) throws(ScriptProblem) {
-        for position in 2..<request.count - 1 where !request.matches(position, "replace") {
-            throw ScriptProblem(text: "ERR Unknown option given: \(request[position].text)")
+        var policy = Functions.RestorePolicy.append
+        for position in 2..<request.count - 1 {
+            if request.matches(position, "replace") {
+                policy = .replace
+            } else if request.matches(position, Functions.sharedOption) {
+                policy = .shared
+            } else {
+                throw ScriptProblem(text: "ERR Unknown option given: \(request[position].text)")
+            }
         }
         let libraries = PendingLibraries(
-            isRestore: false, policy: request.count > 3 ? .replace : .append,
+            isRestore: false, policy: policy,
             unchecked: [request[request.count - 1].copied], registry: state.context.scripts)
         proceed(with: libraries, &task, &state)
     }
@@ -75,7 +82,7 @@ extension ScriptRunner {
     ) {
         let known = libraries.registry.library(library.name)
         let isRepeated =
-            acceptsRepeatedLibraries
+            libraries.policy == .shared
             && known.map { libraries.registry.libraries[$0].code } == library.code
         if let refusal = libraries.registry.refusal(
             of: library, replaces: libraries.policy == .replace || isRepeated)

@@ -29,9 +29,6 @@ public struct ScriptRunner: ~Copyable {
     public var instructions = 0
     /// The users whose permissions scripts have. The node sets it when the replica is created, and when they change.
     public var users = UserTable.initial
-    /// Whether loading a library that exists with the same code succeeds. With several masters in a group, a cluster client sends
-    /// it to each.
-    public var acceptsRepeatedLibraries = false
     /// Why scripts must not add data now.
     var refusal: GrowthRefusal?
     /// An image was abandoned while a script ran. The speculative execution needs it, so it ends with the batch.

@@ -26,6 +26,7 @@ public struct ScriptRegistry: StatePart {
     public static let functionsMax = 10_000
     /// Counted for each script, besides its text.
     private static let overheadBytes = 128
+    private static let deletedLibrariesMax = 64
 
     private var scripts: [SHA1: Script] = [:]
     /// The scripts of EVAL, oldest first. Some may have been loaded or removed since.
@@ -38,6 +39,8 @@ public struct ScriptRegistry: StatePart {
     private var functions: [[UInt8]: (library: [UInt8], function: ScriptLibrary.Function)] = [:]
     /// Changes whenever the libraries do. Not part of the state.
     public private(set) var librariesVersion = 0
+    /// Digests of the names of the last libraries that were deleted, oldest first. Not part of the state.
+    private var deletedLibraries: [SHA1] = []
     public private(set) var byteCount = 0
 
     public init() {}
@@ -175,6 +178,19 @@ public struct ScriptRegistry: StatePart {
         byteCount -= Self.size(library)
         librariesVersion += 1
         return true
+    }
+
+    /// FUNCTION DELETE. Returns false if there is no such library.
+    public mutating func delete(library name: [UInt8]) -> Bool {
+        guard remove(library: name) else { return false }
+        deletedLibraries =
+            deletedLibraries.suffix(Self.deletedLibrariesMax - 1) + [SHA1(of: name.span)]
+        return true
+    }
+
+    /// Whether one of the last deletions that this replica has applied was of this library.
+    public func hasDeleted(library name: [UInt8]) -> Bool {
+        deletedLibraries.contains(SHA1(of: name.span))
     }
 
     public mutating func removeLibraries() {

@@ -8,6 +8,7 @@ internal import RESP
 internal import Raft
 internal import Replication
 public import Routing
+internal import Scripting
 internal import Settings
 public import Slots
 internal import Store
@@ -203,8 +204,23 @@ extension Clients {
             : sessions[index].groupsAsked(router, replicas, context)
         sessions[index].pipeline.startedAt = context.now.boot
         var gather = Gather(merge: merge, tableID: UInt16(spec.id), groups: groups)
-        gather.acceptsMissingLibrary = isShared
-        ask(index, groups, request, flags, isWrite: isWrite, gather, &router, context)
+        if isShared, spec.name.description == "function|delete" {
+            gather.sharedDeletion = request[2]
+        }
+        ask(
+            index, groups, isShared ? Self.shared(spec, request) : request, flags, isWrite: isWrite,
+            gather, &router, context)
+    }
+
+    /// The form of FUNCTION LOAD or RESTORE that succeeds although another master has executed it.
+    private static func shared(_ spec: CommandSpec, _ request: [[UInt8]]) -> [[UInt8]] {
+        guard !isRepeatable(spec, request) else { return request }
+        let option = Array(Functions.sharedOption.description.utf8)
+        return switch (spec.name.description, request.count) {
+        case ("function|load", 3): request[..<2] + [option, request[2]]
+        case ("function|restore", 3...4): request[..<3] + [option]
+        default: request
+        }
     }
 
     /// Whether a write to all groups is idempotent.
@@ -335,6 +351,15 @@ extension Clients {
         }
         if gather.count(), let wait = gather.replicaWait, pause(index, wait, &router, &context) {
             return
+        }
+        if let name = gather.sharedDeletion {
+            var hasExisted = false
+            for group in replicas.ids.data where replicas.hasKeys(of: group) {
+                if replicas[group].state.context.scripts.hasDeleted(library: name) {
+                    hasExisted = true
+                }
+            }
+            gather.acceptMissingLibrary(hasExisted: hasExisted)
         }
         let merged = gather.merged()
         if gather.merge == .pick, merged.first != UInt8(ascii: "-") {

@@ -58,8 +58,8 @@ struct Gather {
     /// A change of scripts or functions goes to a merged group although one parent has executed it. The group may then
     /// refuse it as a duplicate, and the first reply counts.
     private var isRepeated = false
-    /// FUNCTION DELETE succeeds although another master of the group has executed it.
-    var acceptsMissingLibrary = false
+    /// The library of a FUNCTION DELETE that other masters of the same groups also receive.
+    var sharedDeletion: [UInt8]?
 
     struct Question {
         var request: [[UInt8]]
@@ -121,7 +121,7 @@ struct Gather {
         let done = zip(groups, parts).filter { !staleGroups.contains($0.0) }
         var rest = Gather(merge: merge, tableID: tableID, groups: done.map(\.0) + missing)
         for (group, part) in done { rest.add(part, of: group) }
-        rest.acceptsMissingLibrary = acceptsMissingLibrary
+        rest.sharedDeletion = sharedDeletion
         rest.isRepeated = repeats && !done.isEmpty
         return (rest, missing)
     }
@@ -148,11 +148,17 @@ struct Gather {
             }
             invariant(parts[at].isEmpty && !part.isEmpty, "a group replied twice")
             parts[at] = isRepeated && Self.isDuplicateRefusal(part) ? parts[0] : part
-            if acceptsMissingLibrary, part.starts(with: "-ERR Library not found".utf8) {
-                parts[at] = Array("+OK\r\n".utf8)
-            }
         }
         remaining -= 1
+    }
+
+    /// Counts a `sharedDeletion` as successful in the groups where another master has executed it first.
+    ///
+    /// - Parameter hasExisted: false leaves the error for a name that no group knows.
+    mutating func acceptMissingLibrary(hasExisted: Bool) {
+        let ok = Array("+OK\r\n".utf8)
+        guard hasExisted || parts.contains(ok) else { return }
+        parts = parts.map { $0.starts(with: "-ERR Library not found".utf8) ? ok : $0 }
     }
 
     private static func isDuplicateRefusal(_ part: [UInt8]) -> Bool {
