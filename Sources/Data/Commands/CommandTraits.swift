@@ -24,6 +24,8 @@ public struct CommandTraits: OptionSet, Sendable {
     public static var followerOnly: Self { Self(rawValue: 1 << 8) }
     /// Its time is proportional to its arguments, although Redis does not give it the flag `fast`.
     public static var cheap: Self { Self(rawValue: 1 << 9) }
+    /// The sizes of its arguments and keys do not bound its work: an offset can create a large value, or a pattern name other keys.
+    public static var unbounded: Self { Self(rawValue: 1 << 10) }
 }
 
 extension CommandSpec {

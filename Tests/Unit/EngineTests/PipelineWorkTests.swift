@@ -36,6 +36,10 @@ import Testing
     /// Sends a command many times, and returns how many replies arrived in each step that had any.
     private func bursts(_ command: String, times: Int, _ client: EngineCluster.Client) -> [Int] {
         cluster.send(String(repeating: command + "\r\n", count: times), client)
+        return bursts(until: times, client)
+    }
+
+    private func bursts(until times: Int, _ client: EngineCluster.Client) -> [Int] {
         var counts: [Int] = []
         cluster.run {
             let output = cluster.outputBytes(client)
@@ -65,11 +69,46 @@ import Testing
         #expect(second.count <= 2, "\(second)")
     }
 
+    @Test func `a kind that was quick still gets a bounded window`() throws {
+        let (command, client) = ("EVAL \"return redis.call('incr','n')\" 0", try open(.follower))
+        for _ in 0..<3 { _ = bursts(command, times: 2000, client) }
+        #expect(bursts(command, times: 600, client).allSatisfy { $0 <= 129 })
+    }
+
+    @Test func `a batch of scripts ends once it has taken more than one turn`() throws {
+        let (command, client) = (
+            "EVAL \"for i=1,ARGV[1] do end return redis.call('incr','n')\" 0 ", try open(.leader)
+        )
+        _ = bursts(command + "1", times: 500, client)
+        #expect(bursts(command + "400000", times: 12, client).allSatisfy { $0 <= 2 })
+    }
+
     @Test func `small values neither wait nor vouch for large ones`() throws {
         let client = try open(.follower)
         #expect(bursts("BITOP NOT copy small", times: 300, client).count == 1)
         for node in cluster.nodes { node.commandTime = .milliseconds(10) }
         #expect(bursts("BITOP NOT copy large", times: 12, client).allSatisfy { $0 <= 2 })
+    }
+
+    @Test(arguments: ["SETRANGE new 600000 x", "SETBIT new 4800000 1", "COPY large new"])
+    func `a value counts as large while the write that creates it is in flight`(write: String)
+        throws
+    {
+        let client = try open(.follower)
+        // A write that is known to be quick does not fill the window by itself.
+        _ = bursts(write.replacing("new", with: "old"), times: 200, client)
+        for node in cluster.nodes { node.commandTime = .milliseconds(10) }
+        cluster.send(
+            write + "\r\n" + String(repeating: "BITOP NOT copy new\r\n", count: 12), client)
+        let counts = bursts(until: 13, client)
+        #expect(counts.allSatisfy { $0 <= 3 }, "\(counts)")
+    }
+
+    @Test func `SORT does not count as quick for its small list`() throws {
+        let client = try open(.follower)
+        _ = cluster.ask("RPUSH list 1\r\n", client)
+        for node in cluster.nodes { node.commandTime = .milliseconds(10) }
+        #expect(bursts("SORT list GET large* STORE copy", times: 12, client).allSatisfy { $0 <= 2 })
     }
 
     @Test func `a client that closes its side gets all replies`() throws {

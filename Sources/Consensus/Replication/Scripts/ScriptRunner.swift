@@ -201,8 +201,9 @@ public struct ScriptRunner: ~Copyable {
                 batch.log(task, command, number, header, leader: entry.leader, &longRecords)
             }
             task.recycle(into: &batch.spareBuffers)
-            // What a script did that has failed as a whole is still in the speculative execution.
-            continues = outcome == .finished
+            // What a script did that has failed as a whole is still in the speculative execution. And reads and replies wait for the
+            // batch, so it ends once it has taken more than one turn.
+            continues = outcome == .finished && startedAt == nil
         }
         batch.position += reader.offset
         batch.done += 1

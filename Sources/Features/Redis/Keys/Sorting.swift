@@ -12,10 +12,11 @@ enum Sorting {
             [.set, .sortedset, .list, .dangerous],
             keys: .three(.at(1, [.ro, .access]), .ofSortPatterns, .ofSortStore), crossGroup: .sort,
             sort
-        ).with(.charged),
+        ).with([.charged, .unbounded]),
         CommandSpec(
             "sort_ro", arity: -2, [.readonly, .movablekeys], [.set, .sortedset, .list, .dangerous],
-            keys: .two(.at(1, [.ro, .access]), .ofSortPatterns), crossGroup: .sort, sortReadOnly),
+            keys: .two(.at(1, [.ro, .access]), .ofSortPatterns), crossGroup: .sort, sortReadOnly
+        ).with(.unbounded),
     ]
 
     /// Bytes of other keys' values that a SORT may copy to compare or store them.

@@ -65,6 +65,6 @@ extension Strings {
             "lcs", arity: -3, [.readonly], .string, keys: .one(.from(1, to: 1, [.ro, .access])),
             crossGroup: .combine(into: nil), lcs),
         CommandSpec("setrange", arity: 4, [.write, .denyoom], .string, keys: .update, setrange)
-            .with(.charged),
+            .with([.charged, .unbounded]),
     ]
 }

@@ -14,10 +14,14 @@ struct CommandCosts {
     }
 
     private static let holdTime = Interval.milliseconds(100)
-    /// So that a window has space for as many commands as a session may have in flight.
-    private static let timeMin = Interval(nanoseconds: WorkWindow.size.nanoseconds / 4096)
+    /// How many commands of a quick kind fill a window. Any of them may turn out slow, so these are few unless the round trip is long.
+    private static let commandsPerWindow: ClosedRange<Int64> = 128...4096
+    /// The round trip for which a window takes one more command: it allows 125,000 commands per second.
+    private static let roundTripPerCommand = Interval.microseconds(8)
+    private static let timeMin = Interval(
+        nanoseconds: WorkWindow.size.nanoseconds / commandsPerWindow.upperBound)
     /// Commands on smaller values count proportionally less. For an unknown kind that is 10 ns per byte.
-    private static let largeOperandBytes = 512 << 10
+    fileprivate static let largeOperandBytes = 512 << 10
     /// The table starts over beyond this.
     private static let kindsMax = 4096
 
@@ -27,10 +31,17 @@ struct CommandCosts {
     /// Own measurements that the peers have not been told of.
     var news: [(key: CostKey, time: Interval)] = []
 
-    /// - Parameter operandBytes: the size of the values that the command uses; nil if that is not known.
-    func estimate(_ key: CostKey, operandBytes: Int?, now: Instant) -> WorkWindow.Charge {
+    /// - Parameters:
+    ///   - operandBytes: the size of the values that the command uses; nil if that is not known.
+    ///   - roundTrip: to the farthest peer.
+    func estimate(_ key: CostKey, operandBytes: Int?, roundTrip: Interval, now: Instant)
+        -> WorkWindow.Charge
+    {
         let cost = costs[key] ?? Cost(time: now < unknown.until ? unknown.time : WorkWindow.size)
-        var time = cost.time
+        let commands = max(
+            Self.commandsPerWindow.lowerBound,
+            roundTrip.nanoseconds / Self.roundTripPerCommand.nanoseconds)
+        var time = max(cost.time, Interval(nanoseconds: WorkWindow.size.nanoseconds / commands))
         if let operandBytes, operandBytes < Self.largeOperandBytes, cost.heldUntil <= now {
             time = Interval(
                 nanoseconds: time.nanoseconds * Int64(operandBytes) / Int64(Self.largeOperandBytes))
@@ -86,10 +97,21 @@ struct WorkWindow {
 
     private var time = Interval(nanoseconds: 0)
     private(set) var largest: Charge?
-    /// Bytes of the commands that were not charged. They may fill the values of later ones.
+    /// Bytes of the commands that were not charged.
     var quickBytes = 0
+    /// The largest value that one of the writes may copy or create.
+    private var writtenBytes = 0
 
     var isFull: Bool { time >= Self.size }
+
+    /// How much the commands may add to a later one's operands, which are measured before they are applied. An element takes several
+    /// times the bytes of its argument.
+    var pendingBytes: Int { 4 * quickBytes + writtenBytes }
+
+    /// - Parameter operandBytes: nil if they are unknown, or do not bound the result.
+    mutating func noteWrite(operandBytes: Int?) {
+        writtenBytes = max(writtenBytes, operandBytes ?? CommandCosts.largeOperandBytes)
+    }
 
     mutating func add(_ charge: Charge) {
         time = time + charge.time

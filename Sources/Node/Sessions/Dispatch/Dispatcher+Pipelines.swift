@@ -36,11 +36,11 @@ extension Dispatcher {
             spec.mayBeSlow
         else { return }
         var operandBytes: Int?
-        if !spec.runsScript, let group = router.group(of: request, spec, context),
+        if !spec.runsScript, !spec.traits.contains(.unbounded),
+            let group = router.group(of: request, spec, context),
             replicas.hasKeys(of: group), replicas[group].hasState
         {
-            // An element takes several times the bytes of its argument.
-            var bytes = 4 * session.pipeline.work.quickBytes
+            var bytes = 0
             let database = session.database
             spec.keys.forEachKey(of: request) {
                 bytes += replicas[group].state.context.keyspace.bytes(
@@ -48,9 +48,14 @@ extension Dispatcher {
             }
             operandBytes = bytes
         }
+        let pendingBytes = session.pipeline.work.pendingBytes
         session.pipeline.work.add(
             costs.estimate(
-                spec.costKey(of: request), operandBytes: operandBytes, now: context.now.boot))
+                spec.costKey(of: request), operandBytes: operandBytes.map { $0 + pendingBytes },
+                roundTrip: context.liveness.longestDistance, now: context.now.boot))
+        if !spec.flags.contains(.readonly) {
+            session.pipeline.work.noteWrite(operandBytes: operandBytes)
+        }
     }
 
     /// Call after a command that may be slow. Returns whether those that were executed in place have used up the session's slice, so
