@@ -156,8 +156,13 @@ public struct Engine: ~Copyable {
         context.now = reading
         groups.applyTimer.advance(to: reading.boot, commands: context.diagnostics.commands.calls)
         if reading.boot - EngineLimits.standstill > nextDeadline {
-            clients.resumedAt = reading.boot
+            context.resumedAt = reading.boot
         }
+    }
+
+    /// Whether input that is read now may have waited through a long stall of this process.
+    public func mayHaveOldInput(now: Instant) -> Bool {
+        now - EngineLimits.standstill > nextDeadline || context.hasJustResumed(now: now)
     }
 
     // MARK: Events

@@ -40,6 +40,8 @@ public struct NodeContext: ~Copyable {
     public var hasMoreWork = false
     /// Something has happened that may concern any part of the node: see `TurnPhase`.
     public var needsFullTurn = true
+    /// When the node last resumed after a long stall: the process or the machine may have been suspended.
+    public var resumedAt = Instant(nanoseconds: .min)
     /// When the cluster's actual state is next reconciled with the map.
     public private(set) var reconcileAt = Instant.distantFuture
     private let addressOnly = AddressOnly()
@@ -116,6 +118,9 @@ public struct NodeContext: ~Copyable {
     public func reaches(_ node: NodeID) -> Bool {
         node == id || cluster.isLinked(node) && liveness.isUp(node, now: now.boot)
     }
+
+    /// Whether a long stall has ended so recently that links and sockets may still show its effects.
+    public func hasJustResumed(now: Instant) -> Bool { now - EngineLimits.standstill < resumedAt }
 
     public func reachedNodes() -> Set<NodeID> {
         Set((cluster.peers.map(\.id) + [id]).filter { reaches($0) })

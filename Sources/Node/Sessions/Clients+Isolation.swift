@@ -21,7 +21,7 @@ extension Clients {
             return
         }
         // After a suspension of this process, the peers' heartbeats have yet to be read.
-        let since = max(quorumLostAt ?? now, resumedAt)
+        let since = max(quorumLostAt ?? now, context.resumedAt)
         quorumLostAt = since
         guard now >= since + context.liveness.scaled(EngineLimits.isolationTime) else { return }
         if !exchange(&context.cluster.isIsolated, with: true) {

@@ -22,7 +22,7 @@ extension Clients {
 
     /// Whether timeouts are deferred, because replies that came while this process was suspended may have yet to be read.
     private func defersTimeouts(_ context: borrowing NodeContext) -> Bool {
-        context.now.boot - context.configuration.requestTimeout < resumedAt
+        context.now.boot - context.configuration.requestTimeout < context.resumedAt
     }
 
     /// The earliest time at which to check overdue commands again. A deadline in the past would make the loop spin while

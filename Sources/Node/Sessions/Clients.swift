@@ -30,8 +30,6 @@ public struct Clients: ~Copyable {
         }
     /// As of the last `announceMaster`.
     var announcedView: SentinelView?
-    /// When the node last resumed after a long stall: the process or the machine may have been suspended.
-    public var resumedAt = Instant(nanoseconds: .min)
     /// See `dismissClients`.
     var hasDismissedClients = false
     /// Since when this node has been without a quorum: see `watchQuorum`.

@@ -9,11 +9,13 @@ import subprocess
 import threading
 import time
 
+import pytest
+
 from ..deployment.test_haproxy import Proxy
 from ..harness import SLOWDOWN, run, wait
 from ..harness.marks import slow
 from ..harness.nodes import spawn
-from ..harness.resp import call, encoded, info
+from ..harness.resp import Connection, call, encoded, info
 from .support import is_healthy, leader_first
 
 RESUME_SECONDS_MAX = 10 * SLOWDOWN
@@ -37,6 +39,26 @@ def test_jobs_survive_a_frozen_node(site):
     time.sleep(1)
     follower.kill()
     assert producer("LLEN", "jobs") == b":25"
+
+
+@pytest.mark.parametrize("threads", [1, 2])
+def test_frozen_node_drops_abandoned_writes(site, threads):
+    leader, frozen, _ = leader_first(site.cluster(3, "io-threads %d" % threads))
+    connected, patient = frozen.client(), frozen.client()
+    assert connected("PING") == patient("PING") == b"+PONG"
+    frozen.process.send_signal(signal.SIGSTOP)
+    os.waitpid(frozen.process.pid, os.WUNTRACED)
+    # The second connection waits in the kernel's backlog.
+    for key, client in ("a", connected), ("b", Connection("127.0.0.1", frozen.port)):
+        client.send(encoded("SET", key, "old"))
+        client.close()
+        assert call(leader.port, "SET", key, "new") == b"+OK"
+    patient.send(encoded("SET", "c", "late"))
+    time.sleep(3.5)
+    frozen.process.send_signal(signal.SIGCONT)
+    assert patient.reply() == b"+OK"
+    time.sleep(0.5)
+    assert [call(leader.port, "GET", key) for key in "abc"] == [b"$new", b"$new", b"$late"]
 
 
 @slow

@@ -1,5 +1,7 @@
+internal import Bytes
 internal import DataFiles
 internal import Engine
+internal import Glibc
 internal import NodeCore
 internal import UV
 
@@ -9,6 +11,13 @@ struct ClientOrigin {
     let address: Address
     let local: String
     var descriptor: Int32
+
+    /// Whether the client's FIN or RST has arrived, although input may be left to read.
+    var isClosedByClient: Bool {
+        // POLLRDHUP, which Swift does not import.
+        var request = pollfd(fd: descriptor, events: 0x2000, revents: 0)
+        return poll(&request, 1, 0) > 0
+    }
 }
 
 /// Connects a client's socket with its session in the engine. Loop thread only, wherever the socket is.
@@ -76,7 +85,9 @@ final class DirectConnection: ClientConnection, ClientSocket {
     }
 
     func stream(_: TCPStream, received count: Int) {
-        host.engine.received(count, from: session, now: SystemClock.reading())
+        let now = SystemClock.reading()
+        guard !host.clients.closeIfAbandoned(self, now: now.boot) else { return }
+        host.engine.received(count, from: session, now: now)
     }
 
     /// The client sends no more but may still read, so it gets the replies to what it sent.

@@ -187,6 +187,17 @@ final class ClientListener {
         connection.end()
     }
 
+    /// Closes a connection instead of taking its input, if this process has just stood still and the client has closed its side. Returns whether it did.
+    ///
+    /// Such a client has probably repeated its command on another node. Executing it now could undo the client's later writes.
+    func closeIfAbandoned(_ connection: some ClientConnection, now: Instant) -> Bool {
+        guard host.engine.mayHaveOldInput(now: now), connection.origin.isClosedByClient else {
+            return false
+        }
+        lost(connection.session)
+        return true
+    }
+
     private func forget(_ session: SessionID) {
         connections[Int(session.index)] = nil
         sessionCount -= 1

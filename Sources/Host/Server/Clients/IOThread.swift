@@ -115,7 +115,10 @@ private final class ThreadedConnection: ClientConnection {
     func handle(_ change: IOEvent.Change, _ payload: Span<UInt8>) {
         switch change {
         case .handshakeEnded(let result): host.clients.handshakeEnded(self, result)
-        case .received: host.engine.receive(payload, from: session, now: SystemClock.reading())
+        case .received:
+            let now = SystemClock.reading()
+            guard !host.clients.closeIfAbandoned(self, now: now.boot) else { return }
+            host.engine.receive(payload, from: session, now: now)
         case .inputEnded: host.engine.inputEnded(session, now: SystemClock.reading())
         case .queued(let bytes, let confirmed):
             queuedBytes = bytes
