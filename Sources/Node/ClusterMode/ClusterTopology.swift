@@ -117,7 +117,7 @@ public struct ClusterTopology {
     ) {
         guard let at = nodes.firstIndex(where: { $0.number == number }) else { return }
         parts.append(Part(group: group, slots: slots, master: at))
-        nodes[at].groups.append(group)
+        if nodes[at].groups.last != group { nodes[at].groups.append(group) }
         if replicas.contains(group) {
             nodes[at].epoch = max(nodes[at].epoch, replicas[group].core.term)
         }

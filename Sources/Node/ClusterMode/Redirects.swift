@@ -11,7 +11,8 @@ internal import Settings
 public import Slots
 
 /// Clients of `redirect-port` send each command to the leader of the group that owns its keys. Any other node replies
-/// MOVED instead of forwarding. With `redirect-to replicas`, the group's voters divide its slots among them, and each accepts all of them.
+/// MOVED instead of forwarding. With `redirect-to replicas`, the group's voters divide its slots among them. Any of them could serve
+/// all slots, but only MOVED tells a client of a master that it does not know, whose keys it would miss in SCAN.
 ///
 /// A node still forwards while it has no redirect target: there is no leader, no link to it, or the leader has no
 /// redirect port. So these clients also see a failover as a pause rather than as errors. But a node that is isolated redirects
@@ -31,9 +32,10 @@ public enum Redirects {
     ///   - secure: whether to name TLS ports.
     ///   - followerReads: whether the client has sent READONLY.
     ///   - staleReads: whether it has chosen reads that need no quorum.
+    ///   - ownSlots: slots that are accepted without computing their master.
     public static func direct(
         _ request: Request, _ spec: CommandSpec, secure: Bool, followerReads: Bool,
-        staleReads: Bool,
+        staleReads: Bool, ownSlots: OwnSlots,
         _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> Direction {
@@ -54,7 +56,8 @@ public enum Redirects {
         let readsHere =
             followerReads && spec.flags.contains(.readonly)
             && replicas.contains(group) && !context.configuration.witness
-        if !readsHere, let leader = replicas.leader(of: group, context), leader != context.id,
+        if !readsHere, !ownSlots.contains(slot, now: context.now.boot),
+            let leader = replicas.leader(of: group, context),
             let master = redirectTarget(for: slot, in: group, leader: leader, replicas, context)
         {
             return .refused(redirect(slot, to: master, secure: secure, context))
@@ -63,19 +66,19 @@ public enum Redirects {
         return .here(group)
     }
 
-    /// Where a node that does not lead sends a client; nil if it forwards the command instead.
+    /// Where this node sends a client; nil if it executes or forwards the command.
     private static func redirectTarget(
         for slot: HashSlot, in group: GroupID, leader: NodeID, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> NodeID? {
-        guard usesReplicas(context) else { return isNamed(leader, context) ? leader : nil }
-        if replicas.hasKeys(of: group), replicas[group].core.members.isVoter(context.id) {
-            return nil
+        guard usesReplicas(context) else {
+            return leader != context.id && isNamed(leader, context) ? leader : nil
         }
         guard let slots = context.map?.group(group.raw)?.slots else { return nil }
         let part = parts(of: group, slots, replicas, context).first { $0.slots.contains(slot) }
         return part.flatMap {
-            $0.master != context.id && isNamed($0.master, context) ? $0.master : nil
+            $0.master != context.id && isNamed($0.master, context) && context.reaches($0.master)
+                ? $0.master : nil
         }
     }
 
@@ -178,26 +181,39 @@ public enum Redirects {
         return address
     }
 
-    /// How a group's slots are advertised, in ascending order. All nodes agree once their views converge.
+    /// How a group's slots are advertised, in ascending order.
+    ///
+    /// The borders depend only on the voters, and a voter always claims its own part. So redirects cannot loop, and listings have no gaps,
+    /// while nodes disagree about who is available. The leader stands in for a voter that is not.
     static func parts(
         of group: GroupID, _ slots: SlotRange, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> [(slots: SlotRange, master: NodeID)] {
         let first = master(of: group, replicas, context)
-        guard usesReplicas(context), nodeBeyondPartition(for: group, replicas, context) == nil
-        else {
-            return [(slots, first)]
+        guard usesReplicas(context) else { return [(slots, first)] }
+        let isIsolated = nodeBeyondPartition(for: group, replicas, context) != nil
+        // Otherwise the fault is probably this node's, and the leader still leaves each voter its part.
+        let trustsLiveness =
+            context.reachesMajority && !context.hasJustResumed(now: context.now.boot)
+        func isAvailable(_ voter: NodeID) -> Bool {
+            guard voter != context.id else { return !isIsolated }
+            guard trustsLiveness else {
+                return context.cluster.hello(of: voter)?.redirects.port ?? 0 != 0
+            }
+            return isNamed(voter, context) && context.reaches(voter)
+                && !context.liveness.isLoading(voter)
         }
-        let masters = replicas.holders(of: group, context).filter {
-            isNamed($0, context) && context.reaches($0) && context.shareRegion($0, first)
-                && !($0 == context.id ? context.liveness.isLoading : context.liveness.isLoading($0))
-        }.prefix(slots.count)
-        guard !masters.isEmpty else { return [(slots, first)] }
+        let voters = replicas.holders(of: group, context).filter { context.shareRegion($0, first) }
+            .prefix(slots.count)
+        guard !voters.isEmpty else { return [(slots, first)] }
         func border(_ at: Int) -> UInt16 {
-            slots.first.raw + UInt16(slots.count * at / masters.count)
+            slots.first.raw + UInt16(slots.count * at / voters.count)
         }
-        return masters.enumerated().map { at, master in
-            (SlotRange(HashSlot(border(at)), HashSlot(border(at + 1) - 1)), master)
+        return voters.enumerated().map { at, voter in
+            (
+                SlotRange(HashSlot(border(at)), HashSlot(border(at + 1) - 1)),
+                isAvailable(voter) ? voter : first
+            )
         }
     }
 

@@ -4,14 +4,17 @@ redis-benchmark, also while nodes are killed."""
 import contextlib
 import functools
 import re
+import signal
 import subprocess
 import time
 
 import pytest
 import redis
 
-from ..harness import ROOT, repeating
+from ..harness import ROOT, repeating, wait
+from ..harness.cluster import Cluster
 from ..harness.nodes import free_base_port
+from ..harness.resp import call
 
 GROUPS = 6
 THREADS = 6
@@ -120,3 +123,58 @@ def test_count_through_failovers(nodes, page):
     found = [int(page["redirected"].get("counter:%d" % each)) for each in range(THREADS)]
     assert all(least <= value <= least + 10 for least, value in zip(counted, found)), (counted, found)
     print("measured: RedisCluster counted to %d while each node was killed once" % sum(found))
+
+
+def test_replicas_through_changes(site):
+    """With `redirect-to replicas`, one client's writes are current at every replica, and it can list all keys after each change."""
+    cluster = Cluster(site, "redirect-port {redirect}", "redirect-to replicas", "auto-merge no")
+    first, second, third = cluster.nodes
+
+    def connect(**options):
+        return redis.RedisCluster("127.0.0.1", first.redirect, socket_timeout=3, socket_connect_timeout=1, **options)
+
+    def write_and_read():
+        name, value = names[len(written) % len(names)], b"%d" % len(written)
+        writer.set(name, value)
+        # The plain port serves the read at any replica, whoever is the master.
+        assert writer.get(name) == value and call(first.port, "GET", name).endswith(value)
+        written.append(value)
+
+    def check(masters):
+        before = len(written)
+        wait(lambda: len(written) > before + 100, "the client goes on", 60)
+        wait(lambda: len(connect().get_primaries()) == masters, "there are %d masters" % masters, 60)
+        # Only MOVED tells the writer of a master that has returned.
+        wait(lambda: len(written) > before + 100 + len(names), "the client has used all keys", 60)
+        for client in writer, connect():
+            wait(lambda: sorted(client.keys(target_nodes="primaries")) == names, "each key is listed once")
+
+    names, written, writer = sorted(b"key:%d" % each for each in range(200)), [], connect()
+    for name in names:
+        writer.set(name, "")
+    with repeating(write_and_read, pause=0.002):
+        check(masters=3)
+        assert call(first.port, "SKEIN.SPLIT", 1)[:1] != b"-"
+        check(masters=3)
+        wait(lambda: call(first.port, "SKEIN.MERGE", 1, 2) == b":0", "the merge is accepted")
+        check(masters=3)
+        third.process.send_signal(signal.SIGSTOP)
+        check(masters=2)
+        time.sleep(2)
+        third.process.send_signal(signal.SIGCONT)
+        with redis.RedisCluster("127.0.0.1", third.redirect) as newcomer:
+            assert len(newcomer.get_primaries()) == 3, "a node that has just resumed takes its peers for dead"
+        check(masters=3)
+        cluster.add(1)
+        assert call(first.port, "SKEIN.DRAIN", second.name) == b"+OK"
+        wait(lambda: second.redirect not in [node.port for node in connect().get_primaries()], "the drained node is no master", 60)
+        check(masters=3)
+
+    assert call(first.port, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all") == b"+OK"
+    user = wait(lambda: connect(username="app", password="secret"), "the user exists")
+    assert all(user.get(name) is not None for name in names)
+    assert call(first.port, "ACL", "SETUSER", "app", "resetkeys") == b"+OK"
+    time.sleep(1)
+    for name in names[:20]:
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            user.get(name)

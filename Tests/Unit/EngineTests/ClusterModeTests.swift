@@ -155,8 +155,7 @@ import Testing
         #expect(ask("MGET a b") == "*2 $1 1 $1 1 ")
     }
 
-    @Test func `with redirect-to replicas, each replica is a master and accepts all slots`() throws
-    {
+    @Test func `with redirect-to replicas, each replica is the master of a part`() throws {
         let cluster = try EngineCluster(nodes: 4) {
             ($0.replicationFactor, $0.redirectPort, $0.redirectTo) = (3, 7101, .replicas)
         }
@@ -173,19 +172,56 @@ import Testing
         for client in all { #expect(borders(client) == ["0-5460", "5461-10921", "10922-16383"]) }
         // The keys are in the slots 3300, 7365 and 15495.
         let keys = ["b", "c", "a"]
+        _ = cluster.ask("MSET a 1 b 1 c 1\r\n", try cluster.open(0))
+        func moved(to master: EngineCluster.Client) -> String {
+            " 10.0.0.\(master.node + 1):7101\r\n"
+        }
         for (master, key) in zip(masters, keys) {
-            #expect(
-                cluster.ask("SET a 1\r\nSET b 1\r\nSET c 1\r\n", master) == "+OK\r\n+OK\r\n+OK\r\n")
+            #expect(cluster.ask("SET \(key) 2\r\nGET \(key)\r\n", master) == "+OK\r\n$1\r\n2\r\n")
             #expect(cluster.ask("DBSIZE\r\nKEYS *\r\n", master) == ":1\r\n*1\r\n$1\r\n\(key)\r\n")
             #expect(
                 cluster.ask("SCAN 0 COUNT 100\r\n", master).hasSuffix("\r\n*1\r\n$1\r\n\(key)\r\n"))
-            #expect(
-                cluster.ask("GET \(key)\r\n", other).hasSuffix(
-                    " 10.0.0.\(master.node + 1):7101\r\n"))
+            for client in all where client.node != master.node {
+                #expect(cluster.ask("GET \(key)\r\n", client).hasSuffix(moved(to: master)))
+            }
         }
-        let follower = try #require(masters.first { $0.node != cluster.leader() })
+        // The leader stands in for a follower, and tells its clients when that is back.
+        let leader = try #require(masters.first { $0.node == cluster.leader() })
+        let (follower, key) = try #require(zip(masters, keys).first { $0.0.node != leader.node })
         cluster.stop(follower.node)
         cluster.run(milliseconds: 1000)
-        #expect(borders(other) == ["0-8191", "8192-16383"])
+        #expect(cluster.ask("GET \(key)\r\n", other).hasSuffix(moved(to: leader)))
+        #expect(cluster.ask("GET \(key)\r\nDBSIZE\r\n", leader) == "$1\r\n2\r\n:2\r\n")
+        try cluster.start(follower.node)
+        cluster.run(milliseconds: 2000)
+        #expect(cluster.ask("GET \(key)\r\n", leader).hasSuffix(moved(to: follower)))
+    }
+
+    @Test func `masters of one group accept each other's change of a library, and no other`() throws
+    {
+        let cluster = try EngineCluster(nodes: 3) {
+            ($0.redirectPort, $0.redirectTo) = (7101, .replicas)
+        }
+        try #require(cluster.run { cluster.leader() != nil })
+        cluster.run(milliseconds: 1000)
+        let masters = try cluster.nodes.indices.map { try cluster.open($0, isInClusterMode: true) }
+        let plain = try cluster.open(0)
+        func load(_ value: Int) -> String {
+            command(
+                "FUNCTION", "LOAD",
+                "#!lua name=l\nredis.register_function('f', function() return \(value) end)")
+        }
+        func expect(_ reply: String, to request: String) {
+            for master in masters { #expect(cluster.ask(request, master) == reply) }
+        }
+        let (exists, missing) = (
+            "-ERR Library 'l' already exists\r\n", "-ERR Library not found\r\n"
+        )
+        expect(missing, to: "FUNCTION DELETE l\r\n")
+        expect("$1\r\nl\r\n", to: load(1))
+        expect(exists, to: load(2))
+        #expect(cluster.ask(load(1), plain) == exists)
+        expect("+OK\r\n", to: "FUNCTION DELETE l\r\n")
+        #expect(cluster.ask("FUNCTION DELETE l\r\n", plain) == missing)
     }
 }

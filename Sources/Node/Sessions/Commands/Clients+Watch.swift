@@ -21,7 +21,7 @@ extension Clients {
         let packed = PackedRequest(request.arguments)
         if sessions[index].isInClusterMode,
             case .refused(let text) = sessions[index].direct(
-                packed.request, spec, router, replicas, context)
+                packed.request, spec, ownSlots: dispatcher.ownSlots, router, replicas, context)
         {
             // As in Redis, this is as if the client had not asked: it asks another node.
             return reply(index, text, &context)

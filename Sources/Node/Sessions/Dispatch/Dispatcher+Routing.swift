@@ -86,7 +86,10 @@ extension Dispatcher {
         }
         let owner: GroupID?
         if session.isInClusterMode {
-            switch session.direct(command, carried, router, reads.replicas, context) {
+            ownSlots.refresh(reads.replicas, context)
+            switch session.direct(
+                command, carried, ownSlots: ownSlots, router, reads.replicas, context)
+            {
             case .here(let group):
                 owner =
                     context.configuration.crossSlot

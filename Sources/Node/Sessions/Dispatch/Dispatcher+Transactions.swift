@@ -26,7 +26,8 @@ extension Dispatcher {
     ) -> Step {
         guard session.isSettled else { return .wait }
         if session.isInClusterMode,
-            let refusal = session.refusal(ofQueueing: request, spec, router, replicas, context)
+            let refusal = session.refusal(
+                ofQueueing: request, spec, ownSlots: ownSlots, router, replicas, context)
         {
             transaction.isSpoiled = true
             return reject(&session, spec, text: refusal, &context)

@@ -1,6 +1,7 @@
 internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers
+internal import ClusterMode
 internal import Commands
 internal import NodeCore
 internal import PubSub
@@ -28,6 +29,7 @@ struct Dispatcher: ~Copyable {
     var monitors = Monitors()
     var habits = ScriptHabits()
     var costs = CommandCosts()
+    var ownSlots = OwnSlots()
     /// The number of the current turn, and of the last one in which a session used up its slice.
     var (turn, lastYield): (Int, Int) = (1, -1)
     var bus: MessageBus

@@ -33,25 +33,28 @@ extension Session {
 
     /// Where a keyed command of a client in cluster mode is served.
     func direct(
-        _ request: Request, _ spec: CommandSpec, _ router: borrowing Router,
+        _ request: Request, _ spec: CommandSpec, ownSlots: OwnSlots, _ router: borrowing Router,
         _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> Redirects.Direction {
         Redirects.direct(
             request, spec, secure: info.isSecure, followerReads: wantsFollowerReads,
-            staleReads: consistency.level != .linearizable, router,
+            staleReads: consistency.level != .linearizable, ownSlots: ownSlots, router,
             replicas, context)
     }
 
     /// The error if a client in cluster mode may not queue this command in its transaction; nil if it may.
     func refusal(
-        ofQueueing request: Request, _ spec: CommandSpec, _ router: borrowing Router,
+        ofQueueing request: Request, _ spec: CommandSpec, ownSlots: OwnSlots,
+        _ router: borrowing Router,
         _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> String? {
         switch spec.scope {
         case .keyed where router.hasDataGroups:
-            if case .refused(let text) = direct(request, spec, router, replicas, context) {
+            if case .refused(let text) = direct(
+                request, spec, ownSlots: ownSlots, router, replicas, context)
+            {
                 return text
             }
             if let slot = Redirects.slot(of: request, spec).0 { transaction?.note(slot) }
