@@ -127,11 +127,12 @@ extension Membership {
         }
     }
 
-    /// Tells the admitted peers that something in this node's hello has changed.
-    public func sendHelloAgain(_ peers: inout Peers, _ context: borrowing NodeContext) {
+    /// Tells the peers that something in this node's hello has changed. Links that are not admitted yet are told at their admission.
+    public mutating func sendHelloAgain(_ peers: inout Peers, _ context: borrowing NodeContext) {
         // Peers that have not heard of this start yet get the current hello once the boot record is
         // durable.
         guard identity.isStarted else { return }
+        helloChangedAt = context.now.boot
         for index in peers.links.openIndices where peers.links[index].peer != nil {
             sendHello(index, &peers, context)
         }
@@ -354,7 +355,11 @@ extension Membership {
         let gaps = knownGaps(peers)
         peers.admitted(at, hello, over: index)
         context.reconcile(at: context.now.boot)
-        if knownGaps(peers) != gaps { sendHelloAgain(&peers, context) }
+        if knownGaps(peers) != gaps {
+            sendHelloAgain(&peers, context)
+        } else if peers.links[index].openedAt <= helloChangedAt {
+            sendHello(index, &peers, context)
+        }
         // A peer's refusal of this node arrives only after this point. Log the refusal once, and do not log the peer's
         // reconnects.
         if peers[at].lastRefusal.isEmpty {
@@ -428,8 +433,9 @@ extension Membership {
     }
 
     /// Tells the peers when the memory available to this process, in bytes, has changed by more than an eighth.
-    public func noteProcessMemory(_ bytes: Int, _ peers: inout Peers, _ context: inout NodeContext)
-    {
+    public mutating func noteProcessMemory(
+        _ bytes: Int, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
         guard !context.configuration.witness,
             abs(bytes - context.capacity.announcedBytes) > context.capacity.announcedBytes / 8
         else {

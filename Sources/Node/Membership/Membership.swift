@@ -59,6 +59,8 @@ public struct Membership: ~Copyable {
     var leaderReturns: [GroupID: LeaderReturn] = [:]
     /// When this node last learned that a leaving node holds no more keys.
     var vacatedAt = Instant(nanoseconds: .min)
+    /// A link that was opened before this time may have been sent an outdated hello.
+    var helloChangedAt = Instant(nanoseconds: .min)
     /// The version of the system group's map that this node examined last.
     var examinedVersion = 0
     /// The group for which `repair-needs-memory` was logged last.

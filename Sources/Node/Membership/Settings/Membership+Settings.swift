@@ -119,7 +119,7 @@ extension Membership {
     }
 
     /// Tells the peers that this node has new settings.
-    public func announceSettings(_ peers: inout Peers, _ context: borrowing NodeContext) {
+    public mutating func announceSettings(_ peers: inout Peers, _ context: borrowing NodeContext) {
         for index in peers.links.openIndices {
             guard let peer = peers.links[index].peer, let hello = peers.hello(of: peer),
                 hello.settingsVersion < settings.version ?? 0
