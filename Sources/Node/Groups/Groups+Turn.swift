@@ -154,6 +154,7 @@ extension Groups {
             buildAllowance.charge(
                 done.buildWork, to: group, hasMore: replicas[group].isBuildingDerivedState)
             if done.hasFreed { freedMemory.purge() }
+            memoryDrift.add(changedBytes: replicas[group].takeMemoryChange())
         }
         replicas[group].endTurn(context.moment)
         carryOut(group, &peers, &context)
