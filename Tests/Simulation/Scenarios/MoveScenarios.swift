@@ -202,6 +202,10 @@ extension Scenario {
         try set("replica-move-rate", "1kb", by: "CONFIG", "SET")
         installed = stage.simulation.snapshotsInstalled
         stage.kill(4)
+        // Node 3 may create its empty replica before node 1 has the map that names the move.
+        try stage.wait("a snapshot at full speed", within: .seconds(15)) {
+            stage.simulation.snapshotsInstalled > installed
+        }
         try stage.awaitHolders([1, 2, 3], within: .seconds(15))
         stage.met("repairs at full speed", times: stage.simulation.snapshotsInstalled - installed)
     }
