@@ -25,9 +25,9 @@ from ..tiering import build_keyload
 from . import pages
 
 QUICK_FOLDER = os.path.join(ROOT, ".build", "quick-report")
-SECTION_SECONDS_MAX = 720
+SECTION_SECONDS_MAX = 1200
 # The results keep these, so that the pages can name them.
-FULL = {"rounds": 3, "seconds": 1.5, "keys": 100_000, "memory_keys": 1_000_000, "etcd_megabytes": 256, "tiered_keys": 250_000,
+FULL = {"rounds": 5, "seconds": 1.5, "keys": 100_000, "memory_keys": 1_000_000, "etcd_megabytes": 256, "tiered_keys": 250_000,
         "tiered_megabytes": 200, "growth_megabytes": 50, "growth_sizes": [4, 5, 6], "growth_clients": 50, "cores": 0.1}
 QUICK = FULL | {"rounds": 1, "seconds": 0.2, "keys": 1000, "memory_keys": 20_000, "etcd_megabytes": 4, "tiered_keys": 10_000,
                 "tiered_megabytes": 32, "growth_megabytes": 1, "growth_clients": 8}
