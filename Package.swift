@@ -231,9 +231,9 @@ let store: [Target] = [
     library("Sources/Tools/ToolSupport", ["Server", "Administration", arguments]),
     library("Sources/Tools/Archiver", ["ToolSupport", "ObjectStorage", "ArchiveFormat"]),
     library("Sources/Tools/Backups", ["Recovery", "ToolSupport"]),
-    library("Sources/Tools/Migration", ["Replay", "Backups", "Search"]),
+    library("Sources/Tools/Migration", ["Replay", "Backups", "Search", "Tenants"]),
     library("Sources/Tools/Restoration", ["Migration", "Archiver"]),
-    library("Sources/Tools/Standby", ["Tenants", "Restoration"]),
+    library("Sources/Tools/Standby", ["Restoration"]),
     library("Sources/Tools/LoadTesting", ["Verification", "ToolSupport", "ObjectStorage"]),
     library("Sources/Tools/CLI", ["Standby", "LoadTesting"], settings: unoptimized),
 

@@ -40,6 +40,7 @@ public enum ClusterRecoveryError: Error, Equatable, CustomStringConvertible, Sen
 ///   *lineage* as its own; the first start replaces them.
 /// - Node id: one that the old cluster never used, like those of the nodes that join later. The data
 ///   remembers by its node's id which commands have taken effect.
+/// - Cluster version: this program's newest, because older programs would apply the `restored` entry differently.
 /// - Terms: one higher, without a vote, because votes name nodes by their old ids.
 /// - System group: an entry with the new map, which replaces genesis.
 /// - Groups whose members had changed: an entry that makes the new node the only member.
@@ -119,9 +120,10 @@ extension ClusterRecovery {
         }
         // A group without entries is empty, or will be split off after its parent's `restored` entry.
         if group.id != .system, group.end > 0 {
-            var date = ByteBuffer()
-            date.append(littleEndian: UInt64(clamping: unixMilliseconds))
-            append(.restored, date.copyBytes())
+            var payload = ByteBuffer()
+            payload.append(littleEndian: UInt64(clamping: unixMilliseconds))
+            payload.append(littleEndian: plan.map.clusterVersion)
+            append(.restored, payload.copyBytes())
         }
         guard index > group.end else { return }
         if group.end > group.logEnd {
@@ -164,7 +166,7 @@ extension ClusterRecovery {
             do throws(DecodeError) {
                 map = try ClusterMap(
                     clusterID: (random.next(), random.next()), hashSeed: old.hashSeed,
-                    clusterVersion: old.clusterVersion,
+                    clusterVersion: max(old.clusterVersion, Hello.versions.upperBound),
                     members: [
                         ClusterMap.Member(
                             id: id, name: node.name, host: node.host, peerPort: node.peerPort,

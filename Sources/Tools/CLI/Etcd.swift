@@ -177,9 +177,6 @@ struct Etcd: ParsableCommand {
                 jumps ahead and all history counts as compacted, so that clients drop their caches.
                 """)
 
-        /// More revisions than a tenant is likely to have gained since a snapshot.
-        private static let revisionMargin = 1_000_000_000
-
         @Argument(help: "The tenant. It need not be the one that was saved.")
         var name: String
 
@@ -195,10 +192,7 @@ struct Etcd: ParsableCommand {
                 try target.begin()
                 try snapshot.load(into: target)
                 let loaded = try target.status()
-                // The clock keeps a second restore of the same file from repeating the revisions of the first.
-                let revision = try target.end(
-                    at: max(
-                        snapshot.revision + Self.revisionMargin, Int(now(CLOCK_REALTIME)) * 1000))
+                let revision = try target.end(at: snapshot.revisionAfterRestore)
                 Output.result([
                     "tenant": .string(name), "keys": .integer(loaded.keys),
                     "leases": .integer(loaded.leases),

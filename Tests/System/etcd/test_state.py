@@ -34,7 +34,7 @@ def check_raised(node, state):
     assert plain(client("SKEIN.ETCD", "LIST")) == [name.encode() for name in NAMES]
     for name, (old, pairs) in state.items():
         tenant = Tenant(client, name)
-        assert tenant.revision() >= old + 10 ** 9, (name, tenant.revision())
+        assert old + 10 ** 9 <= tenant.revision() < 10 ** 14, (name, tenant.revision())
         assert tenant.pairs() == pairs, name
         assert "compacted" in tenant("READ", 0, 1, 0, "RANGE", "k0", "", old, 0, "")
         *_, oldest, events = tenant.ok("WAIT", old + 1, 0, "", 10000)

@@ -122,12 +122,17 @@ def test_restore(site):
     assert refusal(copy.get, "Kate")[0] == 14, "a read after an incomplete restore"
     assert "copy refuses clients" in run(TOOL, "status", "-p", node.port, code=None)
     etcd(node, "set", "copy", "--quota", "1gb")
-    begun = int(time.time()) * 10**6
+    revisions = []
+    for _ in range(2):
+        attempt("again%d" % len(revisions), saved, 0)
+        revisions.append(tenants(node, "etcd", "list")["again%d" % len(revisions)]["revision"])
     attempt("copy", saved, 0)
     assert state(copy) == state(original)
-    assert begun <= copy.revision() <= time.time() * 10**6
+    assert 10**9 < revisions[0] < revisions[1] < copy.revision() < 10**14
     assert refusal(copy.get, "Kate", revision=original.revision()) == COMPACTED
-    assert "is at revision %d" % (2 * begun + 10**9) in attempt("ahead", sealed("SKEIN-ETCD-SNAPSHOT 1 %d" % (2 * begun), load, "END"), 0)
+    for high in int(time.time() - 60) * 10**6, 2**60:
+        output = attempt("above%d" % high, sealed("SKEIN-ETCD-SNAPSHOT 1 %d" % high, load, "END"), 0)
+        assert int(output.split()[-1]) > high + 10**7, output
 
 
 def test_removed_node(site):

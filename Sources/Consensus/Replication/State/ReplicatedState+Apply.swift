@@ -71,7 +71,9 @@ extension ReplicatedState {
             case .restored:
                 var reader = ByteReader(payload)
                 let date = Int64(clamping: try reader.read(UInt64.self))
-                context.keyspace.notifyParts(.restored(unixMilliseconds: date))
+                let version = reader.remaining > 0 ? try reader.read(UInt32.self) : 0
+                context.keyspace.notifyParts(
+                    .restored(unixMilliseconds: date, clusterVersion: version))
             case .guardedEffects, .session, .commit, .abort:
                 failure =
                     "entry \(index) of \(group) has kind \(kind), which this program does not know"

@@ -68,8 +68,9 @@ public enum PartEvent {
     case flushed(firstSlot: HashSlot?, logTime: Int64)
     /// A leader has begun its term.
     case elected
-    /// The group was rebuilt from a backup or from a minority, so acknowledged writes may be lost.
-    case restored(unixMilliseconds: Int64)
+    /// The group was rebuilt from a backup or from a minority, so acknowledged writes may be lost. The version is the new
+    /// cluster's; 0 if version 0.1 has made it.
+    case restored(unixMilliseconds: Int64, clusterVersion: UInt32)
     /// The leader logs this for as long as a deadline is due.
     case timePassed(logTime: Int64)
 }

@@ -1,9 +1,6 @@
 // Deleting, importing and restoring replace a tenant's contents without events. Each ends at a revision that no client
 // has seen here, with all history compacted, so that every watcher fails and reads its keys again.
 extension Tenant {
-    /// What a restore adds to the revision at least.
-    private static let restoreMargin: Int64 = 1_000_000_000
-
     /// Deletes the contents and the settings, provided that no key has changed since the caller looked.
     public mutating func drop(at expected: Int64) throws(TenantError) {
         guard phase == .serving || phase == .importing else { return }
@@ -47,15 +44,12 @@ extension Tenant {
         if leaseCount > 0 { leases.electedAt = Leases.pending }
     }
 
-    /// Clients have seen revisions that the backup lacks. A fixed margin would repeat them if one backup were restored
-    /// twice, so the revision also follows the date, in microseconds, and the term in seconds.
-    mutating func noteRestore(unixMilliseconds: Int64) {
-        let date = min(max(0, unixMilliseconds), TenantLimits.revisionMax / 1000)
-        if isCompleteCopy {
-            revision = max(revision, history.changes[versionCount - 1]?.modified ?? 0)
-        }
-        jump(to: max(revision + Self.restoreMargin, date * 1000))
-        term = max(term + 1, date / 1000)
+    /// Clients have seen revisions and terms that the backup lacks, so both follow the date; the term in seconds.
+    mutating func noteRestore(unixMilliseconds: Int64, clusterVersion: UInt32) {
+        jump(
+            to: RestoredRevision.after(
+                savedRevision, unixMilliseconds: unixMilliseconds, clusterVersion: clusterVersion))
+        term = max(term + 1, RestoredRevision.clamped(unixMilliseconds) / 1000)
         leases.restartedAt = Leases.pending
         if isCompleteCopy {
             reclaimFrom = Position(revision: 0)
@@ -67,9 +61,12 @@ extension Tenant {
 
     /// The revision at which it would continue if it were restored at that time.
     public func revisionAfterRestore(unixMilliseconds: Int64) -> Int64 {
-        var restored = self
-        restored.noteRestore(unixMilliseconds: unixMilliseconds)
-        return restored.revision
+        RestoredRevision.after(savedRevision, unixMilliseconds: unixMilliseconds)
+    }
+
+    /// The highest revision of which a backup knows. A standby's copy has it only in its versions.
+    private var savedRevision: Int64 {
+        max(revision, isCompleteCopy ? history.changes[versionCount - 1]?.modified ?? 0 : 0)
     }
 
     // MARK: Importing

@@ -83,8 +83,10 @@ public struct TenantTable: StatePart {
         switch event {
         case .flushed: return
         case .elected: for at in all.indices { all[at].noteElection() }
-        case .restored(let date):
-            for at in all.indices { all[at].noteRestore(unixMilliseconds: date) }
+        case .restored(let date, let version):
+            for at in all.indices {
+                all[at].noteRestore(unixMilliseconds: date, clusterVersion: version)
+            }
         case .timePassed(let now):
             guard earliestDeadline <= now else { return }
             // Each has its share, so that neither a busy tenant nor a long compaction delays an expiry.

@@ -1,5 +1,7 @@
 import Cryptography
+import Glibc
 import RESP
+internal import Tenants
 internal import ToolSupport
 
 /// A verified file of `etcdctl snapshot save`. Its records are RESP arrays of bulk strings:
@@ -31,6 +33,11 @@ public struct TenantSnapshot {
             throw refusal("is damaged, or is no snapshot: its checksum is wrong")
         }
         revision = try forEachStep { _, _ in }
+    }
+
+    /// The revision at which a tenant continues if it is restored from this file now.
+    public var revisionAfterRestore: Int {
+        Int(RestoredRevision.after(Int64(revision), unixMilliseconds: now(CLOCK_REALTIME)))
     }
 
     public func load(into target: TenantImport) throws {

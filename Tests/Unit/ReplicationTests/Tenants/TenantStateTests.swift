@@ -155,16 +155,28 @@ import Tiering
         #expect(group.tenant.leaseCount == 0)
     }
 
-    @Test func `restores of one backup never repeat a revision`() {
+    @Test(arguments: [(0, 60_000_000), (7, 6_000_000)])
+    func `restores of one backup never repeat a revision`(version: UInt32, distance: Int64) {
         let revisions = [1_800_000_000_000, 1_800_000_060_000].map { (date: Int64) in
             let group = filled()
-            group.state.context.keyspace.notifyParts(.restored(unixMilliseconds: date))
+            group.state.context.keyspace.notifyParts(
+                .restored(unixMilliseconds: date, clusterVersion: version))
             group.wait(3_600_000)
             group.wait(9999)
             #expect(group.tenant.keyCount == 50)
             #expect(group.error("READ t 0 1 0 RANGE k _ 121 0 _") == .compacted)
             return group.tenant.revision
         }
-        #expect(revisions[1] - revisions[0] == 60_000_000)
+        #expect(revisions[1] - revisions[0] == distance)
+    }
+
+    /// A new tenant, one that was just restored, one from a clock that is ahead, and one that version 0.1 has restored.
+    @Test(arguments: [1, 6_431_039_999_000, 6_500_000_000_000, 1_799_000_000_000_000])
+    func `restored revisions rise with the date, and stay short if they can`(saved: Int64) {
+        let revisions = [1_800_000_000_000, 1_800_000_060_000].map {
+            RestoredRevision.after(saved, unixMilliseconds: $0)
+        }
+        #expect(saved < revisions[0] && revisions[0] + 6_000_000 <= revisions[1])
+        #expect("\(revisions[1])".count <= max(14, "\(saved)".count))
     }
 }
