@@ -13,6 +13,9 @@ extension Scenario {
             "etcd-frequent-elections", "elections do not keep a dead lease alive (etcd#9888)",
             options: { withEtcd() }, play: electOften),
         Scenario(
+            "etcd-outages", "time in which nobody can renew a lease does not count against it",
+            options: { withEtcd() }, play: outlastOutages),
+        Scenario(
             "etcd-many-leases",
             "10,000 leases are kept alive through failovers, while 1,000 others expire on time",
             options: { withEtcd() }, play: keepManyLeases),
@@ -72,14 +75,32 @@ extension Scenario {
         try keepAlive(seconds: 2)
     }
 
+    /// The client renews every ten seconds, so it needs the whole TTL after each outage.
+    private static func outlastOutages(_ stage: Stage) throws(ScenarioError) {
+        _ = try grantLease(stage, seconds: 15)
+        for restarts in [false, true] {
+            stage.pass(.seconds(9))
+            for node in stage.nodes { if restarts { stage.kill(node) } else { stage.freeze(node) } }
+            stage.pass(.seconds(20))
+            for node in stage.nodes { if restarts { stage.start(node) } else { stage.thaw(node) } }
+            try stage.connect(1, to: try stage.waitForLeader())
+            stage.pass(.seconds(10))
+            try stage.expect(try stage.etcd(.renew([1]))[2].integer(0) == 15, "the lease is gone")
+            stage.met("outages longer than the TTL")
+        }
+    }
+
     private static func electOften(_ stage: Stage) throws(ScenarioError) {
         let due = try grantLease(stage, seconds: 3)
+        var outages = Interval(nanoseconds: 0)
         while try stage.etcd(.timeToLive(1)).integer(2) >= 0 {
             let now = stage.simulation.now
-            try stage.expect(now < due + leaseGrace + .seconds(1), "the lease is still alive")
+            try stage.expect(
+                now < due + outages + leaseGrace + .seconds(1), "the lease is still alive")
             let old = try stage.waitForLeader()
             stage.kill(old)
             try stage.connect(1, to: try stage.waitForLeader())
+            outages = outages + (stage.simulation.now - now)
             stage.start(old)
             stage.met("elections while the lease was overdue", times: now > due ? 1 : 0)
             stage.pass(.milliseconds(700))
@@ -87,10 +108,10 @@ extension Scenario {
     }
 
     private static func expireInQuiescence(_ stage: Stage) throws(ScenarioError) {
-        let due = try grantLease(stage, seconds: 20)
-        stage.pass(.milliseconds(10_500))
+        let due = try grantLease(stage, seconds: 600)
+        stage.pass(.milliseconds(20_500))
         let left = try stage.etcd(.timeToLive(1)).integer(2)
-        try stage.expect(left == 9, "\(left) seconds are left instead of 9")
+        try stage.expect(left == 579, "\(left) seconds are left instead of 579")
         try awaitAllQuiescent(stage)
         try stage.require(stage.simulation.now + .seconds(1) < due, "the group quiesced too late")
         let before = stage.reading(1)?.applied
@@ -109,18 +130,19 @@ extension Scenario {
         let granted: ClosedRange<Moment>
         var alive = Set(ids)
         var term: Int64 = 1
-        var graceEnd = Moment.zero
+        var electedAt = Moment.zero
 
         mutating func poll(_ stage: Stage) throws(ScenarioError) {
             let asked = stage.simulation.now
             let reply = try stage.unchecked("LEASES", ["AFTER", "\(Self.ids.lowerBound - 1)"])
             let now = stage.simulation.now
-            if exchange(&term, with: reply.integer(1)) < term { graceEnd = now + leaseGrace }
+            if exchange(&term, with: reply.integer(1)) < term { electedAt = now }
             let listed = Set(reply[2].elements.map { $0.integer(0) })
             for id in Self.ids where alive.contains(id) {
                 let life = Interval.seconds(Self.seconds(of: id))
                 let due = granted.upperBound + life
-                let limit = min(max(due, graceEnd), due + leaseGrace) + .seconds(1)
+                let grace = max(life, leaseGrace)
+                let limit = min(max(due, electedAt + grace), due + grace) + .seconds(1)
                 // The next poll must be in time, too.
                 if listed.contains(id), asked + .milliseconds(250) < limit { continue }
                 try stage.expect(
@@ -154,7 +176,7 @@ extension Scenario {
         try grant(Array(AbandonedLeases.ids), seconds: AbandonedLeases.seconds)
         var abandoned = AbandonedLeases(granted: start...stage.simulation.now)
         // Each lease is renewed every five seconds, and each failover meets a renewal.
-        for step in 0..<100 {
+        for step in 0..<160 {
             let leader = try stage.waitForLeader()
             let failsOver = [15, 25, 60].contains(step)
             if failsOver { try stage.connect(1, to: stage.others(than: leader)[0]) }

@@ -9,7 +9,7 @@ from ..harness import background, parallel, repeating, wait
 from .client import TIMEOUT, Refused, prefix, refusal
 from .support import Endpoint, fail_over
 
-GRACE = 5  # seconds after an election
+GRACE = 5  # seconds after an election, for leases with a shorter TTL
 
 
 def roaming(members, connect=Endpoint.grpc):

@@ -12,6 +12,7 @@ extension Etcd {
                 return Array(stride(from: 6, to: request.count, by: 6))
             }
             return request.matches(4, "end") || request.matches(4, "lease")
+                || request.matches(4, "resume") || request.matches(4, "progress")
                 ? [] : Array(5..<request.count)
         }
         guard

@@ -69,6 +69,7 @@ extension Etcd {
         _ context: inout CommandContext
     ) throws(TenantError) {
         let now = context.now
+        let version = context.keyspace.limits.clusterVersion
         var numbers: [Int64] = []
         switch change {
         case .write(let transaction):
@@ -77,11 +78,13 @@ extension Etcd {
             return
         case .renew(let ids):
             let seconds = try tenant.renew(ids, within: scope, now: now)
+            tenant.startLeaseClock(now: now, clusterVersion: version)
             context.reply.begin(tenant, more: 1)
             return context.reply.array(seconds)
         case .grant(let id, let seconds):
             let lease = try tenant.grant(
                 id: id, seconds: seconds, now: now, random: &context.random)
+            tenant.startLeaseClock(now: now, clusterVersion: version)
             numbers = [lease.id, lease.seconds]
         case .alarm(let isRaised): numbers = [try tenant.setAlarm(isRaised) ? 1 : 0]
         case .revoke(let id): try tenant.revoke(id, within: scope)
@@ -91,13 +94,19 @@ extension Etcd {
         case .drop(let revision): try tenant.drop(at: revision)
         case .beginImport(let id): try tenant.beginImport(id)
         case .completeCopy(let id):
-            guard context.keyspace.limits.clusterVersion >= Tenant.completeCopiesSince else {
-                throw .syntax
-            }
+            guard version >= Tenant.completeCopiesSince else { throw .syntax }
             try tenant.completeCopy(id)
+        case .recordProgress(let id, let source, let revision):
+            guard version >= Tenant.resumedImportsSince else { throw .syntax }
+            try tenant.recordProgress(of: id, source: source, revision: revision)
+        case .resumeImport(let id, let source):
+            guard version >= Tenant.resumedImportsSince else { throw .syntax }
+            numbers = [try tenant.resumeImport(id, source: source)]
         case .loadPairs(let id, let pairs): try tenant.load(pairs, import: id)
         case .loadLeases(let id, let leases): try tenant.load(leases: leases, import: id)
-        case .endImport(let id, let revision): try tenant.endImport(id, at: revision, now: now)
+        case .endImport(let id, let revision):
+            try tenant.endImport(id, at: revision, now: now)
+            tenant.startLeaseClock(now: now, clusterVersion: version)
         }
         context.reply.begin(tenant, numbers)
     }
@@ -182,7 +191,8 @@ extension ReplyWriter {
             ("keys", tenant.keyCount), ("versions", tenant.versionCount),
             ("leases", tenant.leaseCount), ("bytes", tenant.bytes), ("quota", tenant.quota),
             ("retention", Int(tenant.retentionSeconds)), ("nospace", tenant.hasNoSpace ? 1 : 0),
-            ("index", Int(clamping: index)),
+            ("index", Int(clamping: index)), ("source", Int(tenant.importProgress?.source ?? 0)),
+            ("imported", Int(tenant.importProgress?.revision ?? 0)),
         ]
         begin(tenant, more: 1)
         array(2 + 2 * numbers.count)

@@ -24,6 +24,8 @@ struct EtcdRequest {
         case configure(quota: Int?, retentionSeconds: Int64?)
         case drop(revision: Int64)
         case beginImport(Int64)
+        case resumeImport(Int64, source: Int64)
+        case recordProgress(Int64, source: Int64, revision: Int64)
         case completeCopy(Int64)
         case loadPairs(Int64, [Pair])
         case loadLeases(Int64, [(id: Int64, seconds: Int64)])
@@ -126,6 +128,11 @@ private struct Parser {
     private mutating func importStep(_ request: Request) throws(TenantError) -> EtcdRequest.Change {
         let id = try number(request, in: 1...Int64.max)
         if takes("begin", request) { return .beginImport(id) }
+        if takes("resume", request) { return .resumeImport(id, source: try number(request)) }
+        if takes("progress", request) {
+            return try .recordProgress(
+                id, source: number(request), revision: number(request, in: Self.revisions))
+        }
         if takes("complete", request) { return .completeCopy(id) }
         if takes("end", request) {
             return .endImport(id, revision: try number(request, in: Self.revisions))

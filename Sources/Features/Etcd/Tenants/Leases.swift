@@ -6,9 +6,9 @@ public struct Lease {
     public let id: Int64
     /// The TTL that was granted.
     public let seconds: Int64
-    /// In log time.
+    /// In lease time: see `Leases`.
     var deadline: Int64
-    /// Whether an election has extended it since its last renewal.
+    /// Whether an outage has extended it since its last renewal.
     var hadGrace = false
 
     init(id: Int64, seconds: Int64, renewedAt now: Int64) {
@@ -28,9 +28,10 @@ public struct Lease {
 
 /// A tenant's leases. Renewals are logged, so deadlines survive a failover, and a deposed leader cannot expire any.
 ///
-/// Nobody can renew during an outage. So after an election a lease lasts at least until the end of a grace period, but
-/// only once between renewals, or frequent elections would keep dead leases alive. After an import or a restore, all
-/// TTLs start over. Both extensions are applied when a lease comes due, so they take no time up front.
+/// Deadlines are in *lease time*, which stands still during an outage (`LeaseClock`). Clients also need time to come back, so
+/// after an election or another outage all TTLs start over, as in etcd. A lease gets that only once between renewals, or
+/// frequent elections would keep dead leases alive. After an import or a restore, all TTLs start over in any case. Both
+/// extensions are applied when a lease comes due, so they take no time up front.
 struct Leases {
     /// The entries that mark elections and restores carry no log time. The next `expire` entry supplies it.
     static let pending: Int64 = -1
@@ -38,9 +39,12 @@ struct Leases {
     private(set) var byID = SharedList<Lease>()
     private var byDeadline = SharedList<Lease>()
     private(set) var digest: UInt64 = 0
-    /// In log time, or `pending`; 0 for never.
-    var electedAt: Int64 = 0
+    /// In lease time, or `pending`; 0 for never.
+    var outageEndedAt: Int64 = 0
     var restartedAt: Int64 = 0
+    /// Nil until the first grant or renewal at `LeaseClock.since`. Lease time is log time until then, and an election only
+    /// extends leases to `TenantLimits.graceMilliseconds`.
+    var clock: LeaseClock?
 
     subscript(id: Int64) -> Lease? { byID[rank(of: id)].flatMap { $0.id == id ? $0 : nil } }
 
@@ -66,10 +70,25 @@ struct Leases {
         digest &-= lease.digest
     }
 
-    /// When `nextExpired` has work.
+    /// The log time at which the leases need an entry.
     var deadline: Int64 {
-        electedAt == Self.pending || restartedAt == Self.pending
-            ? 0 : byDeadline.first?.deadline ?? .max
+        if outageEndedAt == Self.pending || restartedAt == Self.pending { return 0 }
+        guard let first = byDeadline.first else { return .max }
+        return min(first.deadline + (clock?.lag ?? 0), clock?.dueAt ?? .max)
+    }
+
+    /// Returns the lease time at a log time. Call `schedule` after the changes that are made at that time.
+    mutating func advance(to logTime: Int64) -> Int64 {
+        let stopped = clock?.advance(to: logTime) ?? 0
+        let now = logTime - (clock?.lag ?? 0)
+        if stopped >= TenantLimits.outageMilliseconds { outageEndedAt = now }
+        return now
+    }
+
+    mutating func schedule(after logTime: Int64) {
+        guard let lag = clock?.lag else { return }
+        let remaining = byDeadline.first.map { $0.deadline + lag - logTime }
+        clock?.schedule(after: logTime, remaining: remaining)
     }
 
     /// The lease with the extensions that are due to it.
@@ -79,9 +98,10 @@ struct Leases {
         if restart + lease.seconds * 1000 > lease.deadline {
             lease = Lease(id: lease.id, seconds: lease.seconds, renewedAt: restart)
         }
-        let election = electedAt == Self.pending ? now : electedAt
-        let graceEnd = election + TenantLimits.graceMilliseconds
-        let isOlder = lease.deadline - lease.seconds * 1000 < election
+        let outageEnd = outageEndedAt == Self.pending ? now : outageEndedAt
+        let grace = max(TenantLimits.graceMilliseconds, clock == nil ? 0 : lease.seconds * 1000)
+        let graceEnd = outageEnd + grace
+        let isOlder = lease.deadline - lease.seconds * 1000 < outageEnd
         if !lease.hadGrace, isOlder, lease.deadline < graceEnd {
             lease.deadline = graceEnd
             lease.hadGrace = true
@@ -91,7 +111,7 @@ struct Leases {
 
     /// A lease that the caller must revoke; nil if there is none, or no step is left.
     mutating func nextExpired(now: Int64, steps: inout Int) -> Int64? {
-        if electedAt == Self.pending { electedAt = now }
+        if outageEndedAt == Self.pending { outageEndedAt = now }
         if restartedAt == Self.pending { restartedAt = now }
         while steps > 0, let due = byDeadline.first, due.deadline <= now {
             steps -= 1

@@ -1,7 +1,15 @@
 public import Bytes
 
 // A `scope` is the ascending, disjoint ranges that the caller may use. It may not touch a lease with keys outside them.
+// `now` is log time.
 extension Tenant {
+    /// Gives the leases their clock if the cluster version has one. Call it after a change that starts a TTL.
+    public mutating func startLeaseClock(now: Int64, clusterVersion: UInt32) {
+        guard leases.clock == nil, clusterVersion >= LeaseClock.since else { return }
+        leases.clock = LeaseClock()
+        leases.schedule(after: now)
+    }
+
     /// - Parameter id: 0 draws one.
     public mutating func grant(
         id: Int64, seconds: Int64, now: Int64, random: inout SeededGenerator
@@ -12,8 +20,9 @@ extension Tenant {
         try checkSpace(for: TenantLimits.leaseBytes)
         var id = id
         while id == 0 || leases[id] != nil { id = Int64(random.next() >> 1) }
-        let lease = Lease(id: id, seconds: seconds, renewedAt: now)
+        let lease = Lease(id: id, seconds: seconds, renewedAt: leases.advance(to: now))
         leases.set(lease)
+        leases.schedule(after: now)
         phase = .serving
         return lease
     }
@@ -26,10 +35,12 @@ extension Tenant {
         try checkServing()
         // Checking the scope may take a step per key, so a repeated id must not repeat it.
         var seconds: [Int64: Int64] = [:]
+        let time = leases.advance(to: now)
+        defer { leases.schedule(after: now) }
         for id in ids where seconds[id] == nil {
             guard let lease = leases[id] else { continue }
             let isInScope = (try? keyRanks(ofLease: id, within: scope)) != nil
-            if isInScope { leases.set(Lease(id: id, seconds: lease.seconds, renewedAt: now)) }
+            if isInScope { leases.set(Lease(id: id, seconds: lease.seconds, renewedAt: time)) }
             seconds[id] = isInScope ? lease.seconds : -1
         }
         return ids.map { seconds[$0] ?? 0 }
@@ -47,7 +58,10 @@ extension Tenant {
     }
 
     mutating func expireLeases(now: Int64, steps: inout Int) {
-        while phase == .serving, let id = leases.nextExpired(now: now, steps: &steps) {
+        guard phase == .serving else { return }
+        let time = leases.advance(to: now)
+        defer { leases.schedule(after: now) }
+        while let id = leases.nextExpired(now: time, steps: &steps) {
             let ranks = history.ranks(inLease: id)
             steps -= ranks.count
             revoke(id, ranks)
@@ -73,7 +87,9 @@ extension Tenant {
     /// In whole seconds; nil for an unknown lease.
     public func timeToLive(of id: Int64, now: Int64) -> (remaining: Int64, granted: Int64)? {
         guard let lease = leases[id] else { return nil }
-        let remaining = (leases.extended(lease, now: now).deadline - now) / 1000
+        var current = leases
+        let time = current.advance(to: now)
+        let remaining = (current.extended(lease, now: time).deadline - time) / 1000
         return (min(max(0, remaining), lease.seconds), lease.seconds)
     }
 

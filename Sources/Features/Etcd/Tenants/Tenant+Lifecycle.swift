@@ -14,6 +14,7 @@ extension Tenant {
     private mutating func beginClearing() {
         if revision > 1 { jump(to: revision + 2) }
         hasNoSpace = false
+        importProgress = nil
         reclaimFrom = nil
         var steps = 16
         clear(&steps)
@@ -41,7 +42,7 @@ extension Tenant {
 
     mutating func noteElection() {
         term += 1
-        if leaseCount > 0 { leases.electedAt = Leases.pending }
+        if leaseCount > 0 { leases.outageEndedAt = Leases.pending }
     }
 
     /// Clients have seen revisions and terms that the backup lacks, so both follow the date; the term in seconds.
@@ -87,6 +88,26 @@ extension Tenant {
     public func checkImport(_ id: Int64) throws(TenantError) {
         guard phase == .importing, id == abs(importID) else { throw .noImport }
         if isClearing { throw .clearing }
+    }
+
+    /// The cluster version that introduced `recordProgress` and `resumeImport`.
+    public static let resumedImportsSince: UInt32 = 7
+
+    /// Records that the tenant has all changes of a source up to a revision, so that another importer can resume there.
+    public mutating func recordProgress(of id: Int64, source: Int64, revision: Int64)
+        throws(TenantError)
+    {
+        try checkImport(id)
+        importProgress = (source, revision)
+    }
+
+    /// Takes over an unfinished import from the same source, and shuts out its importer. Returns the recorded revision.
+    public mutating func resumeImport(_ id: Int64, source: Int64) throws(TenantError) -> Int64 {
+        guard phase == .importing, let importProgress, importProgress.source == source else {
+            throw .noImport
+        }
+        importID = id
+        return importProgress.revision
     }
 
     /// The cluster version that introduced `completeCopy`.
@@ -142,7 +163,9 @@ extension Tenant {
         try checkImport(id)
         jump(to: max(revision, first, (history.changes[versionCount - 1]?.modified ?? 0) + 1))
         reclaimFrom = Position(revision: 0)
-        leases.restartedAt = now
+        leases.restartedAt = leases.advance(to: now)
+        leases.schedule(after: now)
+        importProgress = nil
         phase = .serving
     }
 }

@@ -41,6 +41,8 @@ public struct Tenant {
     /// The current or last import.
     /// It is negated by `completeCopy`.
     var importID: Int64 = 0
+    /// Where the unfinished import comes from, and the source's revision up to which it is complete (0 for none).
+    public internal(set) var importProgress: (source: Int64, revision: Int64)?
     /// Whether all versions and leases are being discarded.
     var isClearing = false
     let residency = Residency()

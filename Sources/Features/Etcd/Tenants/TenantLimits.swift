@@ -32,6 +32,8 @@ public enum TenantLimits {
 
     /// etcd's bounds of a TTL.
     public static let leaseSeconds: ClosedRange<Int64> = 2...9_000_000_000
-    /// Time for clients to renew their leases after an election.
+    /// The least time for clients to renew their leases after an outage.
     static let graceMilliseconds: Int64 = 5000
+    /// If the lease clock has stood still for this long, renewals may have timed out.
+    static let outageMilliseconds: Int64 = 2000
 }

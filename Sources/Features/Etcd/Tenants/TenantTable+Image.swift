@@ -1,6 +1,7 @@
 // The tenants in an image. Numbers are varints of their two's complement, and byte strings have their length in front.
 //
 //     head:    count | for each tenant: name | phase | settings and counters | leases | versions | digest
+//              two high bits of the phase say whether the counters end with a lease clock and an import's progress
 //     body:    for each tenant: its leases by id, then its versions by position, each as: u32 length | record
 //     lease:   id | seconds | deadline | had grace
 //     version: key | modified | sequence | created | number | lease | value
@@ -181,29 +182,42 @@ extension Tenant {
         return hash.value
     }
 
+    /// Since cluster version 7.
+    private static let clockFlag: UInt8 = 0x80, progressFlag: UInt8 = 0x40
+
     /// The head's plain numbers, in their order.
     private static var counters: [WritableKeyPath<Tenant, Int64>] {
         [
             \.revision, \.term, \.compacted, \.sequence, \.importID,
-            \.leases.electedAt, \.leases.restartedAt, \.retention.seconds,
+            \.leases.outageEndedAt, \.leases.restartedAt, \.retention.seconds,
             \.retention.sampledRevision,
         ]
     }
 
     fileprivate func encodeHead(into image: inout ByteBuffer) {
         image.append(lengthPrefixed: name.span)
-        image.append(phase.rawValue)
+        image.append(
+            phase.rawValue | (leases.clock == nil ? 0 : Self.clockFlag)
+                | (importProgress == nil ? 0 : Self.progressFlag))
         for counter in Self.counters { image.append(numbers: self[keyPath: counter]) }
         image.append(
             numbers: Int64(quota), hasNoSpace ? 1 : 0, isClearing ? 1 : 0, isReclaiming ? 1 : 0)
         if let reclaimFrom { image.append(numbers: reclaimFrom.revision, reclaimFrom.sequence) }
         image.append(varint: UInt64(retention.samples.count))
         for sample in retention.samples { image.append(numbers: sample.time, sample.revision) }
+        if let clock = leases.clock { image.append(numbers: clock.lag, clock.dueAt) }
+        if let importProgress {
+            image.append(numbers: importProgress.source, importProgress.revision)
+        }
     }
 
     fileprivate init(head reader: inout ByteReader) throws(DecodeError) {
         self.init(name: try reader.readLengthPrefixed().copied)
-        phase = try reader.readCase("phase of a tenant")
+        let flags: UInt8 = try reader.read()
+        guard let phase = Phase(rawValue: flags & ~(Self.clockFlag | Self.progressFlag)) else {
+            throw .invalid("phase of a tenant")
+        }
+        self.phase = phase
         for counter in Self.counters { self[keyPath: counter] = try reader.readSigned() }
         quota = try reader.readCount()
         hasNoSpace = try reader.readSigned() != 0
@@ -213,6 +227,12 @@ extension Tenant {
         }
         for _ in 0..<(try reader.readCount()) {
             try retention.samples.append((reader.readSigned(), reader.readSigned()))
+        }
+        if flags & Self.clockFlag != 0 {
+            leases.clock = try LeaseClock(lag: reader.readSigned(), dueAt: reader.readSigned())
+        }
+        if flags & Self.progressFlag != 0 {
+            importProgress = try (reader.readSigned(), reader.readSigned())
         }
         guard Self.isValid(name: name), revision > 0, compacted <= revision else {
             throw .invalid("tenant")

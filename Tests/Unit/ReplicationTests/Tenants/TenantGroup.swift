@@ -17,8 +17,10 @@ final class TenantGroup {
 
     init(_ state: consuming ReplicatedState) { self.state = state }
 
-    init(tier: ColdTier? = nil) {
-        let keyspace = Keyspace(ranges: [.all], hash: Self.seed, limits: EncodingLimits())
+    init(tier: ColdTier? = nil, clusterVersion: UInt32 = 0) {
+        var limits = EncodingLimits()
+        limits.clusterVersion = clusterVersion
+        let keyspace = Keyspace(ranges: [.all], hash: Self.seed, limits: limits)
         keyspace.tier = tier
         state = ReplicatedState(
             group: GroupID(1), slots: .all, sessionKey: Self.seed,
@@ -77,7 +79,18 @@ final class TenantGroup {
         return delivery.splitChild
     }
 
-    /// Lets time pass, and applies the entries that a leader would propose. Returns their number.
+    /// Lets time pass with a leader that logs each entry on time. Returns their number.
+    @discardableResult
+    func run(for milliseconds: Int64) -> Int {
+        let end = state.context.keyspace.logTime + milliseconds
+        var entries = wait()
+        while state.context.keyspace.logTime < end {
+            entries += wait(min(state.nextExpiry ?? end, end) - state.context.keyspace.logTime)
+        }
+        return entries
+    }
+
+    /// Lets time pass without any entry, and then applies those that a leader would propose. Returns their number.
     @discardableResult
     func wait(_ milliseconds: Int64 = 0) -> Int {
         state.context.keyspace.logTime += milliseconds

@@ -141,7 +141,7 @@ import Tiering
         #expect(digests[0] == digests[1] && digests[1] != digests[2])
     }
 
-    @Test func `elections extend a lease once between renewals`() {
+    @Test func `before version 7, elections extend a lease once between renewals`() {
         let group = filled()
         for isRenewed in [true, false] {
             group.apply(.noop)
@@ -178,5 +178,18 @@ import Tiering
         }
         #expect(saved < revisions[0] && revisions[0] + 6_000_000 <= revisions[1])
         #expect("\(revisions[1])".count <= max(14, "\(saved)".count))
+    }
+
+    @Test func `an import resumes only from its own source, and shuts out its predecessor`() throws
+    {
+        let (group, loaded) = (TenantGroup(clusterVersion: 7), TenantGroup(clusterVersion: 7))
+        for step in ["BEGIN", "LOAD k v 2 2 1 0", "PROGRESS 77 5"] { group("IMPORT t 1 \(step)") }
+        try loaded.load(try group.image())
+        #expect(loaded.error("IMPORT t 2 RESUME 78") == .noImport)
+        #expect(loaded("IMPORT t 2 RESUME 77") == "5" && loaded.tenant.keyCount == 1)
+        #expect(loaded.error("IMPORT t 1 PROGRESS 77 6") == .noImport)
+        group("IMPORT t 3 BEGIN")
+        loaded("IMPORT t 2 END 6")
+        for each in [group, loaded] { #expect(each.error("IMPORT t 4 RESUME 77") == .noImport) }
     }
 }
