@@ -19,7 +19,8 @@ public struct Import: ParsableCommand {
             for good, and opens Skein for them. docs/migrating.md has the details.
 
             An etcd is copied into an empty tenant, which serves no clients until the cut-over. Stop etcd's \
-            clients yourself before that: the cut-over refuses while the source changes.
+            clients yourself before that: the cut-over refuses while the source changes. It then raises etcd's NOSPACE \
+            alarm, so that a forgotten client gets errors.
 
             An import that was interrupted can be run again. Exits with 0 when it is complete, else with 1.
             """)
@@ -35,7 +36,10 @@ public struct Import: ParsableCommand {
     @Option(help: "For an etcd: the tenant to fill, if not the one named default.")
     var tenant: String?
 
-    @Flag(help: "Delete the keys and search indexes that the cluster has already.")
+    @Flag(
+        help:
+            "Delete the keys and search indexes that the cluster has already. For an etcd: discard an unfinished import instead of resuming it."
+    )
     var flush = false
 
     @Flag(help: "For a file: keep the keys that the cluster has, except those of the same names.")
@@ -58,7 +62,7 @@ public struct Import: ParsableCommand {
 
         @Flag(
             help:
-                "You have stopped the source's writers yourself, so it needs neither CLIENT PAUSE nor CONFIG SET."
+                "You have stopped the source's writers yourself, so it needs neither CLIENT PAUSE nor CONFIG SET, and an etcd gets no alarm."
         )
         var writersStopped = false
 
@@ -89,9 +93,8 @@ public struct Import: ParsableCommand {
     public init() {}
 
     private func validateForEtcd() throws {
-        if flush || merge || skipUnsupported || skipMemoryCheck || live.writersStopped {
-            throw ValidationError(
-                "--flush, --merge, --writers-stopped and the --skip options are not for an etcd.")
+        if merge || skipUnsupported || skipMemoryCheck {
+            throw ValidationError("--merge and the --skip options are not for an etcd.")
         }
         // The password would travel in the clear.
         if source.utf8.starts(with: "etcd://".utf8),

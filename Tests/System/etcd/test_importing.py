@@ -125,13 +125,37 @@ def test_other_importers(site):
     old.says("in sync")
     with old.frozen():
         theirs.delete("Kate")
-        run(*command(source, node, "--cut-over"))
+        output = run(*command(source, node, "--cut-over"))
+        assert "resuming after revision" in output and "loaded" not in output and "all equal" in output, output
         assert state(ours) == (expected := state(theirs))
+        assert [refusal(theirs.put, "forgotten")[0], refusal(theirs.grant, 60)[0]] == [8, 8], "the source is fenced"
         theirs.delete(**prefix("key/"))
     old.says("this import has ended")
     assert "leases already" in run(*command(source, node, "--cut-over"), code=1)
     assert "no import" in run(*command(source, node, "--abort"), code=1)
     assert state(ours) == expected
+
+
+def test_resuming(site):
+    """A killed importer is resumed, also if the source has compacted meanwhile. The copy of another source is not."""
+    (source,), (node,) = site.reference(), site.cluster(1)
+    theirs = source.grpc()
+    fill(theirs, 300)
+    for compacts, says in (False, "loaded 307 keys"), (True, "resuming after"), (False, "loaded 1 keys"):
+        importer = Interactive(site, "importer", *command(source, node))
+        importer.says(says)
+        importer.says("in sync")
+        importer.process.kill()
+        revision = [theirs.put("changed", number) for number in range(3)][-1]
+        if compacts:
+            theirs.call("Compact", revision=revision)
+
+    other, = site.reference()
+    other.grpc().put("other")
+    assert "--flush" in run(*command(other, node, "--cut-over"), code=1)
+    run(*command(other, node, "--cut-over", "--flush", "--writers-stopped"))
+    assert list(node.grpc().contents()) == [b"other"]
+    other.grpc().put("not fenced")
 
 
 def test_secured_source(site):

@@ -11,6 +11,12 @@ public struct TenantStatus: Sendable {
     public var keys: Int { fields.integer("keys") }
     public var leases: Int { fields.integer("leases") }
 
+    /// Of an unfinished import that can be resumed.
+    public var importProgress: (source: Int, revision: Int)? {
+        let source = fields.integer("source")
+        return source == 0 ? nil : (source, fields.integer("imported"))
+    }
+
     /// - Throws: `AdminError` if it is another reply.
     public init(_ reply: NodeReply) throws {
         guard reply.elements.count == 3 else { throw AdminError.noSkein }

@@ -10,6 +10,9 @@ internal import ToolSupport
 /// 2. Every revision of etcd changes a key. So the watch must deliver consecutive revisions, up to the source's current one.
 ///    If it does not, events were lost, as some versions of etcd do around a compaction.
 /// 3. Leases have no events. They are copied at the cut-over.
+/// 4. The tenant records how far it has followed which source, so a later run resumes there. Applying events a second time is
+///    harmless, because the tenant keeps each key's newest version.
+/// 5. The cut-over fences the source with the NOSPACE alarm before its last check, so no put can be acknowledged after it.
 final class EtcdImport {
     /// How long the source may be unreachable, in milliseconds.
     private static let outageMax: Int64 = 300_000
@@ -30,6 +33,9 @@ final class EtcdImport {
     /// Whether it also has a part of the next revision.
     private var isInsideRevision = false
     private var wantsCutOver: Bool
+    private let discardsEarlierImport: Bool
+    /// The revision that the tenant has recorded; nil for none.
+    private var recordedRevision: Int?
     /// When the source's present outage began.
     private var failingSince: Int64?
     /// Since both sides were last in sync.
@@ -41,18 +47,24 @@ final class EtcdImport {
         target = TenantImport(of: command.tenant ?? "default", into: cluster)
         options = command.live
         wantsCutOver = options.cutOver
+        discardsEarlierImport = command.flush
     }
 
     func run() throws {
         defer { progress.end() }
         guard !options.abort else { return try abort() }
         // First, so that a mistyped command does not end an import that is running.
-        do { _ = try source.keyCount() } catch let error as ConnectionError {
+        let current: Int
+        do {
+            _ = try source.keyCount()
+            current = try source.revision()
+        } catch let error as ConnectionError {
             throw ConnectionError("the source: \(error)")
         }
-        try target.begin()
+        try begin(sourceRevision: current)
         try throwIfSourceIsTarget()
         tell("following etcd at \(source.address), into the tenant \(target.tenant)")
+        if revision > 0 { tell("resuming after revision \(revision)") }
         while true {
             do {
                 if revision == 0 { try copy() }
@@ -60,6 +72,27 @@ final class EtcdImport {
                 if try cutOver() { return }
             } catch { try recover(from: error) }
         }
+    }
+
+    /// Resumes an unfinished import, or else begins a new one.
+    private func begin(sourceRevision: Int) throws {
+        guard !discardsEarlierImport, let earlier = try target.status().importProgress else {
+            return try target.begin()
+        }
+        guard earlier.source == source.clusterID, earlier.revision <= sourceRevision else {
+            throw ImportTarget.Refusal(
+                description:
+                    "the tenant \(target.tenant) has an unfinished import from another etcd, or this one has lost data since. Say --flush to discard that copy and start over"
+            )
+        }
+        revision = try target.resume(from: earlier.source)
+        recordedRevision = revision
+    }
+
+    private func recordProgress() throws {
+        guard revision != recordedRevision else { return }
+        try target.recordProgress(source: source.clusterID, revision: revision)
+        recordedRevision = revision
     }
 
     /// Addresses cannot tell, but such a source has served until the import began, and now refuses because of it.
@@ -124,8 +157,11 @@ final class EtcdImport {
     private func copy() throws {
         let begun = now()
         let current = try source.revision()
+        // A later run then keeps the keys that this one has copied.
+        try recordProgress()
         let count = try reconcile(at: current)
         revision = current
+        try recordProgress()
         failingSince = nil
         isInsideRevision = false
         tell("loaded \(count) keys at revision \(current) in \(seconds(since: begun)) s")
@@ -199,6 +235,7 @@ final class EtcdImport {
                     reason: "the source's watch does not deliver revision \(revision + 1)")
             }
         }
+        try recordProgress()
         progress.show("at revision \(revision)")
     }
 
@@ -236,7 +273,8 @@ final class EtcdImport {
     /// Returns false if the source still changes, and the operator can try again.
     private func cutOver() throws -> Bool {
         try compare()
-        guard let leases = try copyLeasesIfQuiet() else {
+        guard let leases = try copyLeasesIfQuiet(), try fenceIfUnchanged(leases) else {
+            try source.liftFence()
             let problem =
                 "not cut over: the source still changes. Stop its clients, and let their short leases expire"
             guard !options.cutOver else { throw ImportTarget.Refusal(description: problem) }
@@ -245,11 +283,6 @@ final class EtcdImport {
             return false
         }
         let loaded = try target.status()
-        guard try loaded.keys == source.keyCount(), loaded.leases == leases,
-            try source.revision() == revision
-        else {
-            throw EtcdSource.HistoryLost(reason: "the two sides differ after the comparison")
-        }
         // A watch from the source's last revision could lack its deletions, so that one must count as compacted.
         let served = try target.end(at: revision + 1)
         // This process, or the cluster, may have stalled since the last look.
@@ -260,10 +293,11 @@ final class EtcdImport {
             )
         }
         tell(
-            "cut over: \(loaded.keys) keys and \(leases) leases at revision \(served). Stop etcd, and point its clients at Skein."
+            "cut over: \(loaded.keys) keys and \(leases.count) leases at revision \(served). Stop etcd, and point its clients at Skein."
         )
         Output.result([
-            "cut_over": .bool(true), "keys": .integer(loaded.keys), "leases": .integer(leases),
+            "cut_over": .bool(true), "keys": .integer(loaded.keys),
+            "leases": .integer(leases.count),
             "revision": .integer(served),
         ])
         return true
@@ -277,14 +311,14 @@ final class EtcdImport {
         guard try reconcile(at: revision) == 0 else {
             throw ImportTarget.Refusal(
                 description:
-                    "\(differing) keys differ: the source's history has changed. Run the import again"
+                    "\(differing) keys differ: the source's history has changed. Run the import again with --flush"
             )
         }
         tell("\(differing) keys differed, and were copied again")
     }
 
-    /// Returns the number of leases; nil if the source has changed a key or granted a lease within `quietSeconds`.
-    private func copyLeasesIfQuiet() throws -> Int? {
+    /// Returns the leases; nil if the source has changed a key or granted a lease within `quietSeconds`.
+    private func copyLeasesIfQuiet() throws -> [Int: Int]? {
         let before = try source.leases()
         // Leases go on expiring without clients, so a long comparison need not have been quiet.
         try catchUp()
@@ -293,6 +327,21 @@ final class EtcdImport {
         guard try source.revision() == revision, leases.keys.allSatisfy({ before[$0] != nil })
         else { return nil }
         try target.setLeases(leases)
-        return leases.count
+        let loaded = try target.status()
+        guard try loaded.keys == source.keyCount(at: revision), loaded.leases == leases.count else {
+            throw EtcdSource.HistoryLost(reason: "the two sides differ after the comparison")
+        }
+        return leases
+    }
+
+    /// Makes the source refuse puts and new leases, so that a forgotten client gets errors instead of losing its writes. Returns
+    /// false if one has got in first.
+    private func fenceIfUnchanged(_ leases: [Int: Int]) throws -> Bool {
+        if !options.writersStopped, try !source.refusesPuts() {
+            tell("fencing the source with the alarm NOSPACE; etcdctl alarm disarm lifts that")
+            try source.fence()
+        }
+        return try source.revision() == revision
+            && source.leases(known: leases).keys.allSatisfy { leases[$0] != nil }
     }
 }

@@ -1,7 +1,7 @@
 import JSONCoding
 internal import ToolSupport
 
-/// The etcd of a live import, read through its JSON gateway. It is never written to.
+/// The etcd of a live import, read through its JSON gateway. Its keys and leases are never changed.
 ///
 /// Methods throw `ConnectionError` if another attempt may succeed after `disconnect`.
 final class EtcdSource {
@@ -33,7 +33,9 @@ final class EtcdSource {
     private var token: String?
     private var pageKeys = 32
     /// From the last call of `revision`.
-    private var seen: (cluster: String, revision: Int)?
+    private var seen: (cluster: String, member: String, revision: Int)?
+    /// The member in whose name this importer has raised the alarm, or tried to.
+    private var fencedMember: String?
 
     init(_ url: String, _ options: Import.LiveOptions) throws {
         location = try Login.Location(url, scheme: "etcd")
@@ -67,18 +69,57 @@ final class EtcdSource {
                     "the source has lost data, or is another etcd now: it was at revision \(seen.revision), and is at \(revision)"
             )
         }
-        seen = (header["cluster_id"].plain, revision)
+        seen = (header["cluster_id"].plain, header["member_id"].plain, revision)
         return revision
     }
 
-    /// Throws unless the user may read all keys.
-    func keyCount() throws -> Int {
-        try Self.integer(
-            try call(
-                "kv/range",
-                ["key": Self.unbounded, "range_end": Self.unbounded, "count_only": .bool(true)])[
-                    "count"])
+    /// As of the last call of `revision`. Never 0.
+    var clusterID: Int { Int(truncatingIfNeeded: max(1, seen.flatMap { UInt64($0.cluster) } ?? 1)) }
+
+    /// The number of keys as of a revision, or 0 for now. Throws unless the user may read all keys.
+    func keyCount(at revision: Int = 0) throws -> Int {
+        let request: JSON = [
+            "key": Self.unbounded, "range_end": Self.unbounded, "count_only": .bool(true),
+            "revision": "\(revision)",
+        ]
+        return try Self.integer(try call("kv/range", request)["count"])
     }
+
+    // MARK: The fence
+
+    /// Whether the NOSPACE alarm is raised.
+    func refusesPuts() throws -> Bool {
+        try alarm("GET", member: "0")["alarms"].elements.contains { $0["alarm"].plain == "NOSPACE" }
+    }
+
+    /// Raises that alarm. It lasts through restarts, and leaves reads and deletions alone.
+    func fence() throws {
+        let member = seen?.member ?? "0"
+        fencedMember = member
+        _ = try alarm("ACTIVATE", member: member)
+    }
+
+    /// Disarms the alarm if `fence` has raised it.
+    func liftFence() throws {
+        guard let fencedMember else { return }
+        _ = try alarm("DEACTIVATE", member: fencedMember)
+        self.fencedMember = nil
+    }
+
+    private func alarm(_ action: String, member: String) throws -> JSON {
+        let request: JSON = [
+            "action": .string(action), "memberID": .string(member), "alarm": "NOSPACE",
+        ]
+        do { return try call("maintenance/alarm", request) } catch let error as ImportTarget.Refusal
+        {
+            throw ImportTarget.Refusal(
+                description:
+                    "not cut over: the source cannot be fenced (\(error)). Use a user with the role root, or stop all clients yourself and say --writers-stopped"
+            )
+        }
+    }
+
+    // MARK: Reading
 
     /// The keys from `key` on as of a revision, and the key at which to continue.
     func page(from key: [UInt8], at revision: Int) throws -> (pairs: [EtcdPair], next: [UInt8]?) {

@@ -25,7 +25,7 @@ public struct EtcdPair: Equatable {
 /// Fills a tenant by the steps of SKEIN.ETCD IMPORT, each of which is repeated through failovers.
 ///
 /// The group executes a step only while this import's id is the tenant's. So after another importer has begun, or the tenant
-/// has been put into service, nothing but `begin` could change it. Call that only once.
+/// has been put into service, nothing but `begin` and `resume` could change it. Call only one of those, once.
 public final class TenantImport {
     /// The most pairs or leases in one step.
     static let stepItemsMax = 4096
@@ -54,6 +54,18 @@ public final class TenantImport {
             )
         }
         try step(words("BEGIN"))
+    }
+
+    /// Takes over an unfinished import instead of beginning one. Returns the revision that it has recorded.
+    func resume(from source: Int) throws -> Int {
+        try step(words("RESUME", "\(source)")).elements.last?.integer ?? 0
+    }
+
+    /// Lets a later import resume after this revision. Before cluster version 7 it does nothing.
+    func recordProgress(source: Int, revision: Int) throws {
+        do { try step(words("PROGRESS", "\(source)", "\(revision)")) } catch {
+            guard "\(error)".hasSuffix("ERR syntax error") else { throw error }
+        }
     }
 
     /// Sets and deletes keys, in this order.
