@@ -30,6 +30,14 @@ enum Limits {
     static let tick = TimeAmount.milliseconds(250)
     /// After so long without a leader, calls fail that have asked for one.
     static let leaderlessTimeout = TimeAmount.seconds(3)
+    /// For health checks, metrics and the member list.
+    static let probeTimeout = TimeAmount.seconds(5)
+    /// How often the node is made to ask its peers for their ports, so that it still knows them when they are down.
+    static let memberRefresh = TimeAmount.seconds(2)
+    /// A token that is in use is renewed when it has less time left than this.
+    static let tokenRenewalMargin = TimeAmount.minutes(55)
+    /// For how long a snapshot waits for a node that makes no progress.
+    static let snapshotTimeout = TimeAmount.seconds(30)
 
     /// Of one user in one tenant: their number, and the size of their keys. Further ones are refused.
     static let watchersMax = 1 << 20

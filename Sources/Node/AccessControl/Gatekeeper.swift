@@ -15,6 +15,7 @@ public struct Gatekeeper {
     public var userChanges: Int64 = 0
     /// `acl-max-staleness` has passed: every command is checked, and most are refused.
     public private(set) var isStale = false
+    public internal(set) var tokens = TokenRenewals()
     var throttle = LoginThrottle()
     var denials = DenialLog()
     /// For ACL GENPASS.

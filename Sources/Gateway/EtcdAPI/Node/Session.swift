@@ -33,7 +33,7 @@ final class Session {
     let identity: Identity
     let tenant: Tenant
     private(set) var user = Array("default".utf8)
-    /// As in etcd, streams outlive their token, but nothing new begins after this.
+    /// When its token expires, unless `tick` renews it. As in etcd, streams outlive their token, but nothing new begins after this.
     private(set) var expiresAt = NIODeadline.distantFuture
     /// Why it has ended.
     private(set) var failure: Status?
@@ -44,6 +44,7 @@ final class Session {
     let renewals = Renewals()
 
     private var lanes = [NodeConnection?](repeating: nil, count: Lane.allCases.count)
+    private var isRenewingToken = false
     private var lastingCalls: [ObjectIdentifier: Call] = [:]
 
     init(_ identity: Identity, _ tenant: Tenant) {
@@ -54,11 +55,13 @@ final class Session {
     var hasExpired: Bool { expiresAt != .distantFuture && expiresAt <= .now() }
     var mayReadStale: Bool { lanes[Lane.stale.rawValue]?.failure != .denied }
 
+    /// A command that needs a login, but no permission and no leader.
+    private static var loginCheck: NodeCommand { NodeCommand("SKEIN.SESSION", "HELP") }
+
     /// Ends the session if the node refuses its login.
     func logIn(then completion: @escaping () -> Void) {
         let connection = connection(.read)
-        // This command needs a login, but no permission and no leader.
-        connection.send(NodeCommand("SKEIN.SESSION", "HELP")) { [self] result in
+        connection.send(Self.loginCheck) { [self] result in
             do {
                 _ = try result.get()
                 try identify(connection.preambleReplies)
@@ -72,10 +75,30 @@ final class Session {
         switch identity.proof {
         case .nothing: break
         case .certificate(let name): user = name
-        case .token:
-            let bearer = try Fields(preamble[1])
-            user = try bearer.bytes(0)
-            expiresAt = .now() + .milliseconds(try bearer.integer(1))
+        case .token: try adopt(bearer: preamble[1])
+        }
+    }
+
+    private func adopt(bearer reply: Reply) throws {
+        let bearer = try Fields(reply)
+        user = try bearer.bytes(0)
+        expiresAt = .now() + .milliseconds(try bearer.integer(1))
+    }
+
+    /// A session lasts only while it is in use, and the node counts a login as a use of the token.
+    private func renewToken(now: NIODeadline) {
+        guard case .token = identity.proof, !isRenewingToken, !hasExpired,
+            now + Limits.tokenRenewalMargin > expiresAt
+        else { return }
+        isRenewingToken = true
+        let connection = connect()
+        connection.send(Self.loginCheck) { [self] _ in
+            connection.close()
+            if connection.preambleReplies.count > 1 {
+                try? adopt(bearer: connection.preambleReplies[1])
+            }
+            // The node may have declined.
+            tenant.node.after(Limits.idleTimeout) { self.isRenewingToken = false }
         }
     }
 
@@ -119,6 +142,7 @@ final class Session {
     }
 
     func tick(now: NIODeadline) {
+        renewToken(now: now)
         if tenant.isLeaderless {
             for call in lastingCalls.values where call.head.requiresLeader { call.end(.noLeader) }
         }

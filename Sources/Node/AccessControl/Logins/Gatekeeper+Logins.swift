@@ -51,7 +51,8 @@ extension Gatekeeper {
         _ client: AuditTrail.Client, bearing token: LoginToken?, _ login: inout Login,
         _ context: borrowing NodeContext
     ) -> Bool {
-        let found = token?.verify(context)
+        var found = token?.verify(context)
+        if let token, found != nil, !tokens.renew(token, context) { found = nil }
         audit.record(
             "login", result: found == nil ? "refused" : "ok", user: token?.user ?? [],
             [("method", "\"etcd token\"")], of: client, context)

@@ -12,13 +12,15 @@ public import NodeCore
 /// - the password's digest, so that a token ends with its password;
 /// - the cluster's id, so that a restored copy issues no tokens for the original;
 /// - the cluster secret, if there is one, because backups contain the key.
+///
+/// A node also accepts a token beyond its expiry for as long as it is in use there: see `TokenRenewals`.
 public struct LoginToken {
-    private static let lifetime = Interval.seconds(3600)
+    fileprivate static let lifetime = Interval.seconds(3600)
 
     public let user: [UInt8]
     /// On the cluster clock, in milliseconds.
-    private let expiry: Int64
-    private var signature: [UInt8] = []
+    fileprivate let expiry: Int64
+    fileprivate var signature: [UInt8] = []
 
     /// A value for `AccessState.tokenKey`; nil if the host has supplied no randomness.
     public static func makeKey(_ secrets: HostSecrets) -> [UInt8]? {
@@ -52,15 +54,11 @@ public struct LoginToken {
 
     public var text: String { "\(user.hexadecimal).\(expiry).\(signature.hexadecimal)" }
 
-    /// Zero or less once it has expired.
-    public func remainingMilliseconds(_ context: borrowing NodeContext) -> Int64 {
-        expiry - Self.now(context)
-    }
-
-    /// The user, and the digest of the password for which the token was issued; nil if it is not valid now.
+    /// The user, and the digest of the password for which the token was issued; nil if it is not valid now. The expiry
+    /// is not checked.
     func verify(_ context: borrowing NodeContext) -> (user: User, password: [UInt8])? {
-        guard !context.access.tokenKey.isEmpty, remainingMilliseconds(context) > 0,
-            let user = context.access.users[user], user.rules.isEnabled
+        guard !context.access.tokenKey.isEmpty, let user = context.access.users[user],
+            user.rules.isEnabled
         else { return nil }
         let secrets = context.access.secrets.joinTokens
         for password in user.rules.needsNoPassword ? [[]] : user.rules.passwords {
@@ -81,7 +79,39 @@ public struct LoginToken {
             from: context.access.tokenKey, salt: user)
     }
 
-    private static func now(_ context: borrowing NodeContext) -> Int64 {
+    fileprivate static func now(_ context: borrowing NodeContext) -> Int64 {
         context.clusterTime ?? context.now.wall
+    }
+}
+
+/// Until when this node accepts the tokens that were used here. As with etcd's simple tokens, each use starts the lifetime
+/// again, because some clients never authenticate twice. Other nodes do not learn of that, and a restart forgets it.
+public struct TokenRenewals {
+    /// A user gets one token a minute for each password. Further ones keep the expiry that they were issued with.
+    private static let countMax = 65_536
+
+    /// By signature, on the cluster clock.
+    private var expiries: [[UInt8]: Int64] = [:]
+    private var purgeAt: Int64 = 0
+
+    /// Zero or less once the token has expired.
+    public func remainingMilliseconds(of token: LoginToken, _ context: borrowing NodeContext)
+        -> Int64
+    {
+        max(token.expiry, expiries[token.signature] ?? 0) - LoginToken.now(context)
+    }
+
+    /// Notes the use of a token that has been verified. Returns false if it has expired.
+    mutating func renew(_ token: LoginToken, _ context: borrowing NodeContext) -> Bool {
+        guard remainingMilliseconds(of: token, context) > 0 else { return false }
+        let now = LoginToken.now(context)
+        if now >= purgeAt {
+            expiries = expiries.filter { $0.value > now }
+            purgeAt = now + 60_000
+        }
+        if expiries.count < Self.countMax || expiries[token.signature] != nil {
+            expiries[token.signature] = now + LoginToken.lifetime.milliseconds
+        }
+        return true
     }
 }

@@ -101,7 +101,7 @@ extension Clients {
     ///     USERS                          A value that changes whenever a permission may have been revoked; -1 beyond
     ///                                    `acl-max-staleness`.
     ///     TOKEN                          A `LoginToken` for a connection that has logged in with a password.
-    ///     BEARER token                   Logs in with it: [user, remaining milliseconds].
+    ///     BEARER token                   Logs in with it, and renews it: [user, remaining milliseconds].
     ///
     /// Features add subcommands with `NodeService.serveFrontEnd`.
     public mutating func proxy(
@@ -164,7 +164,7 @@ extension Clients {
             sessions[index].audited, bearing: token, &sessions[index].login, context)
         guard isValid, let token else { return reply(index, Login.refused, &context) }
         let user = token.user
-        let remaining = token.remainingMilliseconds(context)
+        let remaining = dispatcher.gate.tokens.remainingMilliseconds(of: token, context)
         return reply(index, &context) {
             $0.array(2)
             $0.bulk(user.span)
