@@ -62,6 +62,7 @@ extension StatefulSet {
                 manifests.statefulSet(replicas: replicas, storageBytes: bytes)),
             isObserved: object["status"]["observedGeneration"].integer == object.generation,
             isTerminating: object.isTerminating)
+        restartedAt = spec["template"]["metadata"]["annotations"][Annotation.restartedAt].string
     }
 }
 
@@ -85,6 +86,7 @@ extension Pod {
             String(decoding: $0.utf8.prefix(Self.detailBytesMax), as: UTF8.self)
         }
         creationTime = object.creationTime
+        restartedAt = object.annotation(Annotation.restartedAt)
         tlsSecret = object.tlsSecretName
         if object["metadata"]["labels"][Manifests.servingLabel].plain != "true" {
             withdrawalTime = object["metadata"]["annotations"][Annotation.withdrawn].time ?? 0

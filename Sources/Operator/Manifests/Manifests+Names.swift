@@ -27,6 +27,7 @@ extension Manifests {
         public static let clusterID = "skein.dev/cluster-id"
         public static let replace = "skein.dev/replace"
         public static let withdrawn = "skein.dev/withdrawn"
+        public static let restartedAt = "kubectl.kubernetes.io/restartedAt"
         /// The lines of skein.conf that stay the same for the life of a pod.
         static let config = "skein.dev/config"
         /// The lines that apply only with `Bootstrap.found`.

@@ -44,7 +44,7 @@ extension Spec {
             ?? source["backup"]["credentialsSecret"].nonemptyText
     }
 
-    /// `config`, and `etcdTenants` as a directive, which changes without a restart.
+    /// `config`, and the directives that follow from it and from `etcdTenants`. Those change without a restart.
     private static func directives(in source: JSON) -> [String: String] {
         var directives: [String: String] = [:]
         for (name, value) in source["config"].fields { directives[name.lowercased()] = value.plain }
@@ -52,6 +52,10 @@ extension Spec {
             "\($0["name"].plain) \($0["port"].plain)"
         }
         if !tenants.isEmpty { directives["etcd-tenant"] = tenants.sorted().joined(separator: " ") }
+        // Never `yes`: the operator and the probes have no certificate.
+        if directives["tls-auth-clients-user"]?.lowercased() == "cn" {
+            directives["tls-auth-clients"] = "optional"
+        }
         return directives
     }
 

@@ -48,6 +48,8 @@ public struct StatefulSet: Hashable, Sendable {
     public var replicas: Int
     /// The pod template's annotation `skein.dev/revision`.
     public var podRevision: String
+    /// The pod template's annotation `kubectl.kubernetes.io/restartedAt`, which `kubectl rollout restart` sets.
+    public var restartedAt: String?
     /// The request of the claim template.
     public var storageBytes: Int
     /// Applying its manifest with these `replicas` and `storageBytes` would change nothing.
@@ -101,6 +103,8 @@ public struct Pod: Hashable, Sendable {
     public var identity: Identity
     /// The annotation `skein.dev/revision`.
     public var revision: String
+    /// See `StatefulSet.restartedAt`.
+    public var restartedAt: String?
     /// The condition `Ready`.
     public var isReady: Bool
     public var isTerminating: Bool

@@ -4,6 +4,18 @@
 extension Reconciler {
     var isOpenToClients: Bool { observed.objects[.clientService] != nil }
 
+    /// A pod of a deleted resource of this name that still runs on a deleted claim. Nothing is created until all those are gone:
+    /// their nodes would accept the new Secret, and make the new pods members of a cluster whose volumes are about to disappear.
+    var predecessorPod: Int? {
+        guard status.clusterID == nil, !isOpenToClients,
+            !observed.claims.values.contains(where: { $0.clusterID != nil && !$0.isTerminating })
+        else { return nil }
+        return observed.claims.ascending.first { ordinal, claim in
+            claim.isRetained && claim.isTerminating && claim.clusterID != nil
+                && observed.pods[ordinal] != nil
+        }?.key
+    }
+
     mutating func identifyCluster() {
         guard status.clusterID == nil else { return }
         let retained = observed.claims.ascending.map(\.value).filter { !$0.isTerminating }

@@ -55,7 +55,7 @@ extension Reconciler {
     /// sidecar that crashes, they must not wait for each other to get the corrected one.
     func delays(_ other: Int, stopOf ordinal: Int) -> Bool {
         guard other != ordinal, !isReady(other), !isAbandoned(other) else { return false }
-        return !isUp(other) || observed.pods[other]?.revision == spec.podRevision
+        return !isUp(other) || observed.pods[other].map(isOutdated) == false
             || observed.pods[ordinal]?.isReady == true
     }
 

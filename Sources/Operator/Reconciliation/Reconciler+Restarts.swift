@@ -1,10 +1,16 @@
-/// Rolling restarts, for a new image and whatever else is in `Spec.podRevision`.
+/// Rolling restarts, for a new image and whatever else is in `Spec.podRevision`, and for `kubectl rollout restart`.
 extension Reconciler {
     /// Descending, as a StatefulSet would restart them.
     private var outdatedPods: [(key: Int, value: Pod)] {
         observed.pods.ascending.reversed().filter {
-            $0.value.revision != spec.podRevision && !$0.value.isTerminating
+            isOutdated($0.value) && !$0.value.isTerminating
         }
+    }
+
+    /// Kubernetes leaves a requested restart to the operator, because the update strategy is `OnDelete`.
+    func isOutdated(_ pod: Pod) -> Bool {
+        let requested = observed.statefulSet?.restartedAt
+        return pod.revision != spec.podRevision || requested != nil && pod.restartedAt != requested
     }
 
     /// A pod that is down is replaced without waiting for the cluster, or a bad image could never be reverted.

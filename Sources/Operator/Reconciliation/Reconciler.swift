@@ -41,10 +41,15 @@ struct Reconciler {
     fileprivate mutating func decide() -> Decision {
         if observed.isDeleting { return Decision(status: status, action: finalization) }
         if let finalizerChange { return Decision(status: status, action: finalizerChange) }
-        identifyCluster()
+        let predecessor = predecessorPod
+        if predecessor == nil { identifyCluster() }
         reportIgnoredSource()
         summarize()
-        if !spec.paused {
+        if let predecessor {
+            wait(
+                "Founding",
+                "waiting for \(spec.podName(predecessor)) of the deleted cluster to terminate")
+        } else if !spec.paused {
             repair()
             change()
         }

@@ -1,21 +1,24 @@
 """Runs the commands of docs/kubernetes.md as they are printed. The short form ends with a cluster that has backups."""
 
+import os
 import pathlib
 import re
 import time
 
 import yaml
 
-from ..harness import ROOT, run
+from ..harness import ROOT, nodes, run
 from ..harness.marks import slow
 from ..harness.object_stores import MinIO
 from ..security.production import printed
 from .clusters import CLAIMS, LIMIT_SECONDS, secret
+from .control_plane import PROGRAMS
 from .network import HOST
 from .operators import NAME, install, manifest
 from .support import wait
 
 DOCUMENT = "kubernetes.md"
+API_SERVER_SECTION = "A store for kube-apiserver"
 
 
 class Manual:
@@ -25,7 +28,7 @@ class Manual:
         self.site, self.storage = site, MinIO(pathlib.Path(site.dir), site.cleanup, address=HOST)
         headings = re.findall("(?m)^## (.*)", pathlib.Path(ROOT, "docs", DOCUMENT).read_text())
         # The first section builds the image.
-        self.blocks = [(heading, block) for heading in headings[1:] for block in printed(DOCUMENT, heading)]
+        self.blocks = [(heading, block) for heading in headings[1:] if heading != API_SERVER_SECTION for block in printed(DOCUMENT, heading)]
         self.places = {"conf/kubernetes/operator.yaml": confined_manifest(site), "skein-system": site.namespace,
                        "s3://backups/shop": self.storage.url}
 
@@ -86,6 +89,39 @@ def test_from_nothing(site):
         assert manual.blocks == [], "steps that were not followed"
 
 
+@slow
+def test_api_server(site):
+    """kube-apiserver has no login but its certificate."""
+    manual, authority = Manual(site), site.authority()
+    manual.follow("Installing the operator")
+    names = "DNS:control.{0}.svc,DNS:*.control-headless.{0}.svc".format(site.namespace)
+    for name, files in ("tls", authority.issue("node", names=names)), ("k8s", authority.issue("k8s")):
+        for source, ending in zip(files, (".crt", ".key")):
+            os.rename(source, site.path(name + ending))
+    manual.places |= {"/etc/kubernetes/pki": site.dir, ".default.svc": ".%s.svc" % site.namespace}
+    *commands, server = printed(DOCUMENT, API_SERVER_SECTION)
+    for script in commands:
+        manual.run("cd %s\n%s" % (site.dir, script))
+    for old, new in manual.places.items():
+        server = server.replace(old, new)
+    port, (certificate, key) = nodes.free_port(), authority.issue("apiserver")
+    with open(site.path("kube-apiserver.log"), "w") as log:
+        nodes.spawn(
+            site.cleanup, os.path.join(PROGRAMS, "kube-apiserver"), *re.findall(r"--\S+", server), "--bind-address=127.0.0.1",
+            "--secure-port=%d" % port, "--advertise-address=192.0.2.1", "--tls-cert-file=" + certificate, "--tls-private-key-file=" + key,
+            "--service-cluster-ip-range=10.96.0.0/24", "--service-account-issuer=https://example.com", "--service-account-key-file=" + certificate,
+            "--service-account-signing-key-file=" + key, "--token-auth-file=" + site.file("tokens", "secret,admin,1,system:masters\n"),
+            stdout=log, stderr=log)
+
+    def kubectl(*words, code=0):
+        return site.kubectl("--server=https://127.0.0.1:%d" % port, "--certificate-authority=" + authority.file, "--token=secret", "-n", "default", *words, code=code)
+    wait(lambda: "created" in kubectl("create", "configmap", "proof", "--from-literal=key=value", code=None), "kube-apiserver stores an object", LIMIT_SECONDS)
+    assert kubectl("get", "configmap", "proof", "-o", "jsonpath={.data.key}") == "value"
+    url = "https://control.%s.svc:2379/v3/kv/range" % site.namespace
+    for login, expected in (["--cert", site.path("k8s.crt"), "--key", site.path("k8s.key")], '"count"'), ([], "user name is empty"):
+        assert expected in run("curl", "-s", "--noproxy", "*", "--cacert", authority.file, *login, url, "-d", '{"key": "AA==", "range_end": "AA==", "count_only": true}')
+
+
 def maintain(site, manual):
     manual.follow("Changing the configuration")
     manual.follow("Changing the configuration")
@@ -98,6 +134,9 @@ def maintain(site, manual):
         assert call(site, "shop", "CONFIG GET cluster-version-hold").split()[1] == hold
         pods = site.list("pods", labelSelector="skein.dev/cluster=shop")
         assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["registry.example.com/skein:0.2.0"] * 3
+    old = {pod["metadata"]["uid"] for pod in pods}
+    manual.follow("Restarting the nodes")
+    assert old.isdisjoint(pod["metadata"]["uid"] for pod in site.list("pods")), "pods that were not restarted"
     manual.change("Growing the volumes")
     assert [claim["status"]["capacity"]["storage"] for claim in site.list(CLAIMS)] == ["20Gi"] * 3
 

@@ -24,6 +24,21 @@ def test_orphaning_deletion(site):
 
 
 @slow
+def test_deleted_and_applied_again(site):
+    """The old pods are still terminating when the new resource appears."""
+    cluster = SkeinCluster(Operator(site), storage={"whenDeleted": "Delete"}).settle()
+    old = cluster.status()["clusterID"]
+    cluster.call("SET", "key", "old")
+    site.kubectl("delete", "skeincluster", "db")
+    cluster.create()
+    assert cluster.objects("pods"), "the pods were gone too early for this test"
+    assert cluster.settle().status()["clusterID"] != old
+    assert cluster.call("GET", "key") is None
+    cluster.change(storage={"whenDeleted": "Retain"})  # a finalizer would outlast the operator
+    cluster.operator.await_passes()
+
+
+@slow
 def test_no_pod_is_ready(site):
     """The nodes serve, but Kubernetes does not think so, as with a sidecar that crashes."""
     probe = {"exec": {"command": ["false"]}}

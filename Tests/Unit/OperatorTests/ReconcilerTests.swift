@@ -78,6 +78,37 @@ struct ReconcilerTests {
         #expect(pass() == .deletePod(2, identity("pod-2")))
     }
 
+    @Test mutating func `kubectl rollout restart replaces one pod after the other`() {
+        observed.statefulSet?.restartedAt = "now"
+        for at in [2, 1, 0] {
+            #expect(pass() == .evictPod(at, uid: "pod-\(at)"))
+            observed.pods[at]?.identity = identity("next-\(at)")
+            observed.pods[at]?.restartedAt = "now"
+            observed.pods[at]?.isReady = false
+            for _ in 0..<2 { #expect(pass() == nil) }
+            observed.pods[at]?.isReady = true
+        }
+        // A StatefulSet that was created again, as for larger volumes, has no such annotation.
+        observed.statefulSet?.restartedAt = nil
+        #expect(pass() == nil)
+    }
+
+    @Test mutating func `a new resource does not adopt the pods of a deleted one`() {
+        (observed.status, observed.objects) = (Status(), [:])
+        (observed.configMap, observed.statefulSet, observed.credentials) = (nil, nil, nil)
+        for at in 0..<3 {
+            observed.claims[at]?.isRetained = true
+            observed.claims[at]?.isTerminating = true
+            observed.pods[at]?.isTerminating = true
+        }
+        for at in 0..<3 {
+            #expect(pass() == nil && observed.status.clusterID == nil)
+            (observed.pods[at], observed.claims[at], observed.nodes[at]) = (nil, nil, nil)
+        }
+        observed.cluster = nil
+        #expect(pass() == .createCredentials)
+    }
+
     @Test mutating func `a recorded restart waits for a failed node and lets it be repaired`() {
         setRevision("new")
         #expect(pass() == .evictPod(2, uid: "pod-2"))
