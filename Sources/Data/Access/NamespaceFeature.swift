@@ -10,8 +10,8 @@ public protocol NamespaceFeature: Feature {
         -> [Word]
     /// The positions of the arguments that logs must hide. The request may be malformed or truncated.
     static func valuePositions(in request: Request) -> [Int]
-    /// The subcommand of SKEIN.PROXY that its front end sends all the time, and that is therefore not audited.
-    static var heartbeat: StaticString { get }
+    /// The subcommands of SKEIN.PROXY that its front end sends all the time, and that are therefore not audited.
+    static var periodicCommands: [StaticString] { get }
     /// The error, in its protocol's terms, if a standby must not serve this command.
     static func refusalOnStandby(of spec: CommandSpec) -> StaticString?
 }

@@ -17,7 +17,7 @@ struct Speculation: ~Copyable {
     fileprivate var time: Int64 = 0
     fileprivate var ahead: Int64 = 0
     fileprivate var expired: UInt64 = 0
-    fileprivate var parts: [any StatePart] = []
+    fileprivate(set) var parts: [any StatePart] = []
 
     var isActive: Bool { kept.isActive }
     /// Heap bytes in use only because of the speculative execution.

@@ -23,8 +23,10 @@ final class FrontEnd {
     private var heartbeats: NodeConnection?
     private var tenants: [String: Tenant] = [:]
     private var listeners: [Port: Listener] = [:]
-    /// So that a busy port is logged once.
+    /// Those that could not be bound at the last attempt.
     private var failedPorts: Set<Port> = []
+    private var memberRefreshes: NodeConnection?
+    private var memberRefreshAt = NIODeadline.distantPast
 
     init(
         _ options: EtcdCommand, _ node: Node, _ server: Server, _ protectedMode: ProtectedMode,
@@ -43,6 +45,7 @@ final class FrontEnd {
     func tick() {
         let now = NIODeadline.now()
         sendHeartbeat()
+        refreshMembers(now: now)
         for tenant in tenants.values { tenant.tick(now: now) }
         sessions.tick(now: now)
         server.expire(now: now)
@@ -53,10 +56,13 @@ final class FrontEnd {
         var command = node.proxy("ETCD")
         if let open = heartbeats?.ifOpen {
             guard open.isIdle else { return }
-            let listening = Set(listeners.keys.map(\.tenant))
-            for tenant in tenants.values where listening.contains(tenant.name) {
-                command.add(tenant.name)
-                command.add(tenant.watchers)
+            // A tenant has one port, on each of the hosts.
+            let tried = Dictionary(grouping: failedPorts.union(listeners.keys), by: \.tenant)
+            for (name, ports) in tried {
+                command.add(name)
+                command.add(ports[0].number)
+                command.add(
+                    ports.contains(where: failedPorts.contains) ? -1 : tenants[name]?.watchers ?? 0)
             }
         } else {
             // The node takes long commands only after the first heartbeat.
@@ -73,7 +79,16 @@ final class FrontEnd {
         }
     }
 
+    private func refreshMembers(now: NIODeadline) {
+        guard now >= memberRefreshAt, let name = tenants.keys.first else { return }
+        memberRefreshAt = now + Limits.memberRefresh
+        let connection = memberRefreshes?.ifOpen ?? node.connect()
+        memberRefreshes = connection
+        if connection.isIdle { connection.send(node.proxy("MEMBERS", name)) { _ in } }
+    }
+
     private func adopt(_ heartbeat: Fields) throws {
+        node.busyLimit = max(Limits.leaderlessTimeout, .milliseconds(try heartbeat.integer(4)))
         var wanted: [Port: Tenant] = [:]
         for row in try heartbeat.rows(3) {
             let name = try row.text(0)
@@ -89,8 +104,9 @@ final class FrontEnd {
         for port in listeners.keys where wanted[port] == nil {
             listeners.removeValue(forKey: port)?.close()
         }
+        // A listener that is still here has been bound since the last heartbeat.
+        failedPorts = failedPorts.filter { wanted[$0] != nil && listeners[$0] == nil }
         for (port, tenant) in wanted where listeners[port] == nil { listen(on: port, for: tenant) }
-        failedPorts.formIntersection(wanted.keys)
         let names = Set(wanted.keys.map(\.tenant))
         tenants = tenants.filter { names.contains($0.key) || $0.value.hasFeeds }
     }

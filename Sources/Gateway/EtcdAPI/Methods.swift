@@ -10,11 +10,18 @@ struct Method {
         case loggedIn((Context) -> Void)
     }
 
+    /// Which directions are streams. The raw values are those of the label `grpc_type`.
+    enum Kind: String {
+        case unary
+        case serverStream = "server_stream"
+        case duplex = "bidi_stream"
+    }
+
     /// In gRPC.
     let name: String
     /// Under `/v3/`.
     let jsonPaths: [String]
-    let isStreaming: Bool
+    let kind: Kind
     let handler: Handler
 
     static func all(_ sessions: Sessions, progressInterval: TimeAmount) -> [Method] {
@@ -104,7 +111,7 @@ struct Method {
         by handle: @escaping (Request, Context) throws -> Void
     ) -> Method {
         Method(
-            name: name, jsonPaths: paths, isStreaming: isStreaming,
+            name: name, jsonPaths: paths, kind: isStreaming ? .serverStream : .unary,
             handler: .loggedIn { context in context.call.receiveOne { try handle($0, context) } })
     }
 
@@ -112,7 +119,7 @@ struct Method {
     private static func duplex(_ name: String, _ path: String, start: @escaping (Context) -> Void)
         -> Method
     {
-        Method(name: name, jsonPaths: [path], isStreaming: true, handler: .loggedIn(start))
+        Method(name: name, jsonPaths: [path], kind: .duplex, handler: .loggedIn(start))
     }
 
     /// Has one request, and needs no login.
@@ -121,7 +128,7 @@ struct Method {
         by handle: @escaping (Request, Call, Tenant) throws -> Void
     ) -> Method {
         Method(
-            name: name, jsonPaths: paths, isStreaming: isStreaming,
+            name: name, jsonPaths: paths, kind: isStreaming ? .serverStream : .unary,
             handler: .open { call, tenant in call.receiveOne { try handle($0, call, tenant) } })
     }
 }

@@ -29,14 +29,14 @@ final class Router {
         guard !call.head.hasOrigin else {
             throw Status(.permissionDenied, "skein: requests of web pages are refused")
         }
-        guard let method = try method(of: call, tenant) else { return }
-        call.isStreaming = method.isStreaming
-        guard call.peer.hasCertificate || !certificates.areRequired else {
-            throw Status(
-                .permissionDenied, "skein: a client certificate is required (tls-auth-clients)")
+        if !call.head.isGRPC, Self.path(of: call) == "/metrics" {
+            return try admit(call) { try tenant.metrics.serve(call, tenant) }
         }
-        if call.head.requiresLeader, tenant.isLeaderless { throw Status.noLeader }
-        try protectedMode.admit(call) { [self] in
+        guard let method = try method(of: call, tenant) else { return }
+        call.isStreaming = method.kind != .unary
+        tenant.metrics.count(call, of: method)
+        try admit(call) { [self] in
+            if call.head.requiresLeader, tenant.isLeaderless { throw Status.noLeader }
             switch method.handler {
             case .open(let handle): try handle(call, tenant)
             case .loggedIn(let handle):
@@ -50,12 +50,25 @@ final class Router {
         }
     }
 
+    private func admit(_ call: Call, then next: @escaping () throws -> Void) throws {
+        guard call.peer.hasCertificate || !certificates.areRequired else {
+            throw Status(
+                .permissionDenied, "skein: a client certificate is required (tls-auth-clients)")
+        }
+        try protectedMode.admit(call, then: next)
+    }
+
+    /// Without the query.
+    private static func path(of call: Call) -> String {
+        call.head.isGRPC ? call.head.path : String(call.head.path.prefix { $0 != "?" })
+    }
+
     /// Nil if the call has got its response here.
     private func method(of call: Call, _ tenant: Tenant) throws -> Method? {
         let head = call.head
-        let path = head.isGRPC ? head.path : String(head.path.prefix { $0 != "?" })
+        let path = Self.path(of: call)
         guard let method = (head.isGRPC ? byGRPCPath : byJSONPath)[path] else {
-            if !head.isGRPC, Probes.reply(to: call, path: path, tenant) { return nil }
+            if !head.isGRPC, try Probes.reply(to: call, path: path, tenant) { return nil }
             throw Method.refusal(of: path, isGRPC: head.isGRPC)
         }
         guard head.method != "POST" else { return method }

@@ -10,15 +10,21 @@ final class Tenant {
     /// From the heartbeat. The leader is 0 while the node has no contact with one.
     private(set) var cluster: UInt64 = 0, member: UInt64 = 0, leader: UInt64 = 0
     private(set) var group: Int64 = 0
-    /// Whether the leader has been missing for longer than an election takes.
+    /// Whether the leader has been missing for longer than an election takes, or the node `isUnresponsive`.
     private(set) var isLeaderless = false
-    private var leaderSeenAt = NIODeadline.now()
+    /// Whether the node has been silent for so long that its peers consider it dead. A shorter silence is only a slow command.
+    private(set) var isUnresponsive = false
+    private var heardAt = NIODeadline.now()
+    /// The first of the latest heartbeats without a leader.
+    private var leaderLostAt: NIODeadline?
+    private var lastLeader: UInt64 = 0
     /// The highest that any reply has had.
     private(set) var revision: Int64 = 1
     private(set) var term: UInt64 = 1
     /// By user.
     private var feeds: [[UInt8]: FeedReader] = [:]
-    let members = MemberList()
+    let members = SharedCommand("MEMBERS"), health = SharedCommand("HEALTH")
+    let metrics = Metrics()
 
     init(name: String, _ node: Node) {
         self.name = name
@@ -27,11 +33,15 @@ final class Tenant {
 
     func update(cluster: UInt64, member: UInt64, group: Int64, leader: UInt64) {
         (self.cluster, self.member, self.group, self.leader) = (cluster, member, group, leader)
-        if leader != 0 { (leaderSeenAt, isLeaderless) = (.now(), false) }
+        heardAt = .now()
+        leaderLostAt = leader == 0 ? leaderLostAt ?? heardAt : nil
+        isUnresponsive = false
+        isLeaderless = leaderLostAt.map { heardAt - $0 > Limits.leaderlessTimeout } ?? false
+        if leader != 0, exchange(&lastLeader, with: leader) != leader { metrics.leaderChanges += 1 }
     }
 
     func tick(now: NIODeadline) {
-        isLeaderless = now - leaderSeenAt > Limits.leaderlessTimeout
+        if now - heardAt > node.busyLimit { (isUnresponsive, isLeaderless) = (true, true) }
         feeds = feeds.filter { $0.value.tick() }
     }
 

@@ -22,8 +22,13 @@ extension NodeFeature {
 public protocol NodeService: AnyObject {
     /// Executes `NodeCommand.feature(number)`. Called again whenever the command is resumed.
     func execute(
-        _ number: UInt8, _ request: NodeRequest, _ spec: CommandSpec, from caller: CommandCaller
+        _ number: UInt8, _ request: NodeRequest, _ spec: CommandSpec, from caller: CommandCaller,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> ServiceStep
+    /// Executes a command of its own that a service has sent with `ServiceStep.ask`.
+    func reply(
+        toInquiry request: NodeRequest, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext, to writer: inout ReplyWriter)
     /// Executes a subcommand of SKEIN.PROXY, whose secret has been checked. Nil if it is not one of its own.
     func serveFrontEnd(
         _ request: NodeRequest, _ replicas: borrowing LocalReplicas,
@@ -50,6 +55,10 @@ extension NodeService {
         _ request: NodeRequest, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> ServiceStep? { nil }
+    public func reply(
+        toInquiry request: NodeRequest, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext, to writer: inout ReplyWriter
+    ) { writer.error(ErrorText.syntax) }
     public func takeDeniedPattern() -> [UInt8]? { nil }
     public var heldBytes: Int { 0 }
     public func expire(now: Instant) {}
@@ -60,8 +69,8 @@ public enum ServiceStep {
     case reply((inout ReplyWriter) -> Void)
     /// Runs a task, which is made once, from a random number.
     case task((_ seed: UInt64) -> any CommandTask)
-    /// Sends a command to all nodes as SKEIN.ASK does, and writes the reply from theirs.
-    case askAll([String], ([(NodeID, [UInt8])], inout ReplyWriter) -> Void)
+    /// Sends a command to nodes as SKEIN.ASK does, and writes the reply from theirs.
+    case ask([NodeID], [String], ([(NodeID, [UInt8])], inout ReplyWriter) -> Void)
 }
 
 /// Who sends a command, and how.

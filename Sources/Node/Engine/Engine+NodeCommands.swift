@@ -96,10 +96,9 @@ extension Engine {
         case .snapshot(let command): return snapshot(index, command, request, spec)
         case .keyProfile(let command): return clients.profileKeys(index, command, request, &context)
         case .feature(let number):
-            guard
-                let service = clients.services.first(where: { $0.feature == spec.feature })?.service
-            else { invariantFailed("\(spec.name) has no service") }
-            let step = service.execute(number, request, spec, from: clients.caller(index))
+            let service = clients.service(of: spec)
+            let step = service.execute(
+                number, request, spec, from: clients.caller(index), groups.replicas, context)
             return take(step, of: service, index)
         case .migrate: return clients.migrate(index, request, &router, &context)
         case .sync: return clients.beginExport(index, request, &context)
@@ -120,14 +119,15 @@ extension Engine {
         switch step {
         case .reply(let write): return reply(index, write)
         case .task(let make): return clients.run(index, make, of: service, &router, &context)
-        case .askAll(let question, let write):
+        case .ask(let nodes, let question, let write):
             _ = clients.takeRefusal(index)
             let session = clients.sessions[index].id
             let request = NodeRequest(words: ["SKEIN.ASK", "ALL"] + question)
             if !inquiries.hasBegun(request, of: session) {
-                let own = admin.reply(
-                    toInquiry: NodeRequest(words: question), user: [], .two, &self)
-                let nodes = membership.map?.members.map { NodeID($0.id) } ?? []
+                let own =
+                    nodes.contains(context.id)
+                    ? admin.reply(toInquiry: NodeRequest(words: question), user: [], .two, &self)
+                    : []
                 inquiries.begin(
                     request, of: session, user: [], version: .two, to: nodes, own: own, &peers,
                     context)

@@ -209,7 +209,7 @@ def test_ports_come_and_go(site):
     wait(lambda: [member[3] for member in proxy(first, "MEMBERS", "b")] == urls, "the nodes that serve b are its members")
     second.kill()
     third.kill()
-    assert [member[3] for member in proxy(first, "MEMBERS", "b")] == [urls[0], b"", b""]
+    assert [member[3] for member in proxy(first, "MEMBERS", "b")] == [*urls, b"http://127.0.0.1:%d" % third.peer_port]
     wait(lambda: proxy(first, "ETCD")[3][0][3] == 0, "no leader is reported")
     first.client().ok("CONFIG", "SET", "etcd-tenant", "")
     wait(lambda: not run("pgrep", "-P", first.process.pid, code=None), "the front end has ended")

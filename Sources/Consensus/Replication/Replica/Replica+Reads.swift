@@ -220,6 +220,9 @@ extension Replica {
         return state.applied >= applier.replayEnd || isFresh(after: ever, renewal: ever, now)
     }
 
+    /// The same without asking the leader for a proof.
+    public var hasAppliedOldLog: Bool { state.applied >= min(applier.replayEnd, core.lastIndex) }
+
     /// Whether a cross-group transaction has had a write lock on one of the read's keys for at least `age`. It may have been
     /// committed that long ago, and be visible in other groups.
     public func isLocked(

@@ -74,6 +74,12 @@ extension Keyspace {
         }
     }
 
+    /// A registered part without the changes of a speculative execution in progress.
+    public func committed<Part: StatePart>(_: Part.Type) -> Part {
+        guard isSpeculating else { return self[Part.self] }
+        return core.state.speculation.parts[extensions.position(ofRegistered: Part.self)] as! Part
+    }
+
     /// The parts' share of `memoryBytes`.
     public var partsBytes: Int { extensions.parts.reduce(0) { $0 + $1.byteCount } }
 

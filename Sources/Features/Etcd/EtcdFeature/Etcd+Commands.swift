@@ -43,6 +43,11 @@ public enum Etcd: NodeFeature {
             "skein.etcd|rights", arity: 3, [.noscript, .noMulti],
             scope: .node(.feature(EtcdService.Command.rights.rawValue))
         ).with([.ownNamespace, .needsNoPermission]),
+        // The service checks that the user may read all keys.
+        CommandSpec(
+            "skein.etcd|snapshot", arity: 7, [.readonly, .noscript, .noMulti],
+            scope: .node(.feature(EtcdService.Command.snapshot.rawValue))
+        ).with(.ownNamespace),
         CommandSpec(
             "skein.etcd|list", arity: 2, [.readonly, .noscript, .noMulti],
             scope: .node(.feature(EtcdService.Command.list.rawValue))
@@ -89,6 +94,7 @@ extension Etcd {
         skein.etcd|import tenant id argument...: Executes a step of an import into a tenant.
         skein.etcd|wait tenant argument...: Waits for a revision, and returns a slice of the history.
         skein.etcd|rights tenant: Returns the ranges that the user may read and write.
+        skein.etcd|snapshot tenant id node revision offset: Returns a piece of a tenant's snapshot.
         skein.etcd|list: Lists the tenants that the user may use.
         """
 }

@@ -1,10 +1,11 @@
 internal import Bytes
+internal import CommandTasks
 internal import Commands
 internal import NodeCore
+internal import RESP
 internal import Raft
 internal import Replication
 internal import Settings
-internal import Slots
 internal import Store
 internal import Tenants
 
@@ -20,6 +21,36 @@ extension EtcdService {
     func info(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext) -> [String] {
         tenantMetrics(replicas, context).map { name, fields in
             "etcd_tenant_\(name):" + fields.map { "\($0)=\($1)" }.joined(separator: ",")
+        }
+    }
+
+    /// `METRICS tenant`: the numbers of this node's replica, if it has one, and the durations of its syncs.
+    func metrics(
+        of name: [UInt8], _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> ServiceStep {
+        var numbers: [(String, Int)] = []
+        if let group = context.group(ofTenant: name), let table = tenants(of: group, replicas) {
+            let tenant = table[name] ?? Tenant(name: name)
+            numbers = [
+                ("revision", Int(tenant.revision)), ("compacted", Int(tenant.oldestEvent)),
+                ("keys", tenant.keyCount), ("bytes", tenant.bytes), ("quota", tenant.quota),
+            ]
+        }
+        let syncs = context.diagnostics.host.syncTimes
+        // About the bounds of etcd's buckets, a millisecond to eight seconds.
+        let powers = 20...33
+        return .reply { writer in
+            writer.array(4)
+            writer.array(2 * numbers.count)
+            for (name, number) in numbers { writer.field(name, integer: Int64(number)) }
+            writer.integer(Int64(clamping: syncs.count))
+            writer.integer(Int64(syncs.sum / 1000))
+            writer.array(powers.count)
+            for (power, count) in zip(powers, syncs.counts(below: powers)) {
+                writer.array(2)
+                writer.integer(1 << power)
+                writer.integer(Int64(clamping: count))
+            }
         }
     }
 
@@ -39,11 +70,13 @@ extension EtcdService {
         }
         var all: [(name: String, fields: [(name: String, value: Int)])] = []
         for (name, port) in ports {
-            let group = context.cluster.group(of: HashSlot.of(key: name.span))
-            let watchers = watcherCounts.count(of: name, now: context.now.boot)
+            guard let group = context.group(ofTenant: name) else { continue }
+            let state = self.ports.state(of: name, on: port, now: context.now.boot)
+            let watchers: Int? = if case .open(let count) = state { count } else { nil }
             var fields = [
                 ("port", port), ("listening", watchers == nil ? 0 : 1),
-                ("watchers", Int(watchers ?? 0)), ("group", Int(group.raw)),
+                ("bind_failed", state == .failed ? 1 : 0), ("watchers", watchers ?? 0),
+                ("group", Int(group.raw)),
             ]
             if let tenants = tenants(of: group, replicas) {
                 let tenant = tenants[name] ?? Tenant(name: name)

@@ -13,19 +13,26 @@ internal import Tenants
 
 /// The commands that the client's node serves, and those that tell the etcd front end about the cluster: see docs/etcd-commands.md.
 final class EtcdService: NodeService {
-    enum Command: UInt8 { case rights, list }
+    enum Command: UInt8 { case rights, list, snapshot }
 
     let infoSection = "etcd"
-    private(set) var watcherCounts = WatcherCounts()
+    private(set) var ports = PortStates()
+    var snapshots = TenantSnapshots()
+    /// Each member's ports as it has last reported them, by its id.
+    private var knownPorts: [UInt16: MemberPorts] = [:]
 
     func execute(
-        _ number: UInt8, _ request: NodeRequest, _ spec: CommandSpec, from caller: CommandCaller
+        _ number: UInt8, _ request: NodeRequest, _ spec: CommandSpec, from caller: CommandCaller,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> ServiceStep {
         switch Command(rawValue: number)! {
         case .rights: rights(of: caller.user, in: request.arguments[2])
         case .list: .task { _ in TenantListing(spec, user: caller.name) }
+        case .snapshot: forwardSnapshot(request, of: caller.user, replicas, context)
         }
     }
+
+    func expire(now: Instant) { snapshots.expire(now: now) }
 
     func serveFrontEnd(
         _ request: NodeRequest, _ replicas: borrowing LocalReplicas,
@@ -34,6 +41,8 @@ final class EtcdService: NodeService {
         switch (request.word(2), request.count) {
         case ("etcd", _): heartbeat(request, replicas, context)
         case ("members", 4): list(context.map?.members ?? [], serving: request.text(3))
+        case ("health", 4): .task(HealthCheck(of: request.arguments[3], replicas, context))
+        case ("metrics", 4): metrics(of: request.arguments[3], replicas, context)
         default: nil
         }
     }
@@ -55,28 +64,28 @@ final class EtcdService: NodeService {
         }
     }
 
-    /// `ETCD [tenant watchers]...`
+    /// `ETCD [tenant port watchers]...`
     private func heartbeat(
         _ request: NodeRequest, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> ServiceStep {
-        guard let counts = WatcherCounts(request, now: context.now.boot) else {
+        guard let states = PortStates(request, now: context.now.boot) else {
             return .reply { $0.error(ErrorText.syntax) }
         }
-        watcherCounts = counts
+        ports = states
         let health = ClusterHealth(replicas, context)
         // Clients remember the ids, so no port opens before those are known. They also send a share of their
         // requests to every port that is open, so a removed node closes its own.
         let isMember = context.map != nil && !context.cluster.isExpelled
         let listeners = isMember ? context.configuration.etcd.listeners : []
         var writer = ReplyWriter()
-        writer.array(4)
+        writer.array(5)
         writer.integer(max(1, Int64((context.map?.clusterID.low ?? 0) >> 1)))
         writer.integer(max(1, Int64(context.id.raw)))
         writer.bulk(context.configuration.nodeName)
         writer.array(listeners.count)
         for listener in listeners {
-            let group = context.cluster.group(of: listener.slot)
+            let group = context.group(ofTenant: Array(listener.tenant.utf8)) ?? .system
             let isAvailable = health.groups[group]?.state.isAvailable == true
             let leader = isAvailable ? replicas.leader(of: group, context) : nil
             writer.array(4)
@@ -85,74 +94,121 @@ final class EtcdService: NodeService {
             writer.integer(Int64(group.raw))
             writer.integer(Int64(leader?.raw ?? 0))
         }
+        writer.integer(context.configuration.busyLimit.milliseconds)
         let bytes = writer.bytes.copyBytes()
         return .reply { $0.raw(bytes.span) }
     }
 
     /// `MEMBERS tenant`. Only each node knows its ports, so all are asked.
     private func list(_ members: [ClusterMap.Member], serving tenant: String) -> ServiceStep {
-        .askAll(["CONFIG", "GET", "etcd-port", "etcd-tenant", "etcd-tls"]) { replies, writer in
+        .ask(members.map { NodeID($0.id) }, MemberPorts.question) { [self] replies, writer in
+            knownPorts = knownPorts.filter { id, _ in members.contains { $0.id == id } }
             let serving = members.compactMap { member in
-                let directives = replies.first { $0.0.raw == member.id }?.1 ?? []
-                return member.clientURL(of: tenant, directives: directives).map { (member, $0) }
+                let reply = replies.first { $0.0.raw == member.id }?.1 ?? []
+                return clientURL(of: member, serving: tenant, reply: reply).map { (member, $0) }
             }
             writer.array(serving.count)
             for (member, url) in serving {
                 writer.array(4)
                 writer.integer(Int64(member.id))
                 writer.bulk(member.name)
-                writer.bulk(member.url("http", port: "\(member.peerPort)"))
+                writer.bulk(member.peerURL)
                 writer.bulk(url)
             }
         }
     }
+
+    /// Nil if the member replies that it does not serve the tenant.
+    ///
+    /// A member that is silent always has a URL, because `etcdctl endpoint health --cluster` checks only those. If its port is not
+    /// known, that is the URL for peers, which never passes the check.
+    private func clientURL(of member: ClusterMap.Member, serving tenant: String, reply: [UInt8])
+        -> String?
+    {
+        guard let ports = MemberPorts(reply) else {
+            return knownPorts[member.id]?.url(of: member, serving: tenant) ?? member.peerURL
+        }
+        knownPorts[member.id] = ports
+        return ports.url(of: member, serving: tenant)
+    }
 }
 
-/// The number of each tenant's watchers, as of the front end's last heartbeat.
-struct WatcherCounts {
-    private var counts: [[UInt8]: Int64] = [:]
-    /// A front end that is silent until then has probably ended.
+/// What the front end has said about its ports in its last heartbeat.
+struct PortStates {
+    enum State: Equatable {
+        case open(watchers: Int)
+        /// It cannot be bound.
+        case failed
+        /// The front end has not tried it yet, or does not run.
+        case closed
+    }
+
+    private var states: [[UInt8]: (port: Int64, state: State)] = [:]
+    /// A front end that is silent until then has probably exited.
     private var validUntil = Instant(nanoseconds: .min)
 
     init() {}
 
     fileprivate init?(_ heartbeat: NodeRequest, now: Instant) {
-        guard heartbeat.count % 2 == 1 else { return nil }
-        for at in stride(from: 3, to: heartbeat.count, by: 2) {
-            guard let count = heartbeat.integer(at + 1), count >= 0 else { return nil }
-            counts[heartbeat.arguments[at]] = count
+        guard heartbeat.count % 3 == 0 else { return nil }
+        for at in stride(from: 3, to: heartbeat.count, by: 3) {
+            guard let port = heartbeat.integer(at + 1), let watchers = heartbeat.integer(at + 2)
+            else { return nil }
+            states[heartbeat.arguments[at]] = (
+                port, watchers < 0 ? .failed : .open(watchers: Int(watchers))
+            )
         }
         validUntil = now + .seconds(3)
     }
 
-    /// Nil unless the front end listens for this tenant.
-    func count(of tenant: [UInt8], now: Instant) -> Int64? {
-        now < validUntil ? counts[tenant] : nil
+    func state(of tenant: [UInt8], on port: Int, now: Instant) -> State {
+        guard now < validUntil, let known = states[tenant], known.port == port else {
+            return .closed
+        }
+        return known.state
     }
 }
 
-extension EtcdDirectives.Listener {
-    fileprivate var slot: HashSlot {
-        let name = Array(tenant.utf8)
-        return HashSlot.of(key: name.span)
+extension NodeContext {
+    /// Nil before there is a cluster.
+    func group(ofTenant name: [UInt8]) -> GroupID? {
+        map.map { GroupID($0.group(for: HashSlot.of(key: name.span))) }
+    }
+}
+
+extension ServiceStep {
+    fileprivate static func task(_ task: HealthCheck) -> Self { .task { _ in task } }
+}
+
+/// A member's etcd directives.
+private struct MemberPorts {
+    static let question = ["CONFIG", "GET", "etcd-port", "etcd-tenant", "etcd-tls"]
+
+    /// Tenants and their ports, alternately.
+    private let words: [Substring]
+    private let usesTLS: Bool
+
+    /// Nil if the member has not replied to `question`.
+    init?(_ reply: [UInt8]) {
+        var parser = ReplyParser()
+        parser.append(reply)
+        let fields = (try? parser.next())?.elements ?? []
+        guard fields.count == 6 else { return nil }
+        let texts = fields.map { String(decoding: $0.bytes ?? [], as: UTF8.self) }
+        words = "default \(texts[1]) \(texts[3])".split(separator: " ")
+        usesTLS = texts[5] == "yes"
+    }
+
+    /// Nil if it does not serve the tenant.
+    func url(of member: ClusterMap.Member, serving tenant: String) -> String? {
+        stride(from: 1, to: words.count, by: 2)
+            .first { words[$0 - 1] == tenant && words[$0] != "0" }
+            .map { member.url(usesTLS ? "https" : "http", port: String(words[$0])) }
     }
 }
 
 extension ClusterMap.Member {
-    /// Nil if the node does not serve the tenant, and empty if it has not replied.
-    ///
-    /// - Parameter directives: its reply to the question of `MEMBERS`.
-    fileprivate func clientURL(of tenant: String, directives: [UInt8]) -> String? {
-        var parser = ReplyParser()
-        parser.append(directives)
-        let fields = (try? parser.next())?.elements ?? []
-        guard fields.count == 6 else { return "" }
-        let texts = fields.map { String(decoding: $0.bytes ?? [], as: UTF8.self) }
-        let pairs = "default \(texts[1]) \(texts[3])".split(separator: " ")
-        return stride(from: 1, to: pairs.count, by: 2)
-            .first { pairs[$0 - 1] == tenant && pairs[$0] != "0" }
-            .map { url(texts[5] == "yes" ? "https" : "http", port: String(pairs[$0])) }
-    }
+    fileprivate var peerURL: String { url("http", port: "\(peerPort)") }
 
     fileprivate func url(_ scheme: String, port: String) -> String {
         "\(scheme)://\(host.utf8.contains(UInt8(ascii: ":")) ? "[\(host)]" : host):\(port)"

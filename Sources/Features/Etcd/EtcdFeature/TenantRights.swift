@@ -47,6 +47,8 @@ public struct TenantRights {
     /// Whether the user may use no key at all.
     public var isEmpty: Bool { readable.isEmpty && writable.isEmpty }
 
+    var readsAll: Bool { Self.covers(.all, readable) }
+
     /// An etcd key as patterns and logs name it.
     public static func name(of key: Word, in tenant: Word) -> Word {
         Word("etcd:".utf8) + tenant + [UInt8(ascii: ":")] + key
@@ -107,12 +109,12 @@ public struct TenantRights {
 }
 
 extension Etcd: NamespaceFeature {
-    public static let heartbeat: StaticString = "etcd"
+    public static let periodicCommands: [StaticString] = ["etcd", "members", "health", "metrics"]
 
     /// A tenant that is not copied yet would pass for an empty one.
     public static func refusalOnStandby(of spec: CommandSpec) -> StaticString? {
-        guard case .keyed = spec.scope, spec.id != subcommand("status").id else { return nil }
-        return "ETCD 14 skein: this cluster is a standby"
+        let isServed = ["status", "rights", "list"].contains { subcommand($0).id == spec.id }
+        return isServed ? nil : "ETCD 14 skein: this cluster is a standby"
     }
 
     /// Written keys come first. A range is `first..end`.

@@ -105,6 +105,18 @@ extension Tenant {
         return growth
     }
 
+    /// A slice of the current keys in their order, without the first `skip` of them. It is empty only at the end.
+    public func currentVersions(skipping skip: Int) -> [Version] {
+        var versions: [Version] = []
+        var slice = Work.slice
+        history.live.visit(min(skip, keyCount)..<keyCount) {
+            versions.append($0)
+            slice.charge($0, withValue: true)
+            return !slice.isExceeded && versions.count < TenantLimits.itemsMax
+        }
+        return versions
+    }
+
     /// A slice of the changes in ascending, disjoint ranges. A cursor below `oldestEvent` or in the future stays put.
     public func events(from cursor: EventCursor, within scope: [KeyRange], withPrevious: Bool)
         -> (events: [(version: Version, previous: Version?)], next: EventCursor)

@@ -24,7 +24,8 @@ final class SearchService: NodeService {
     func expire(now: Instant) { cursors.expire(now: now) }
 
     func execute(
-        _ number: UInt8, _ request: NodeRequest, _ spec: CommandSpec, from caller: CommandCaller
+        _ number: UInt8, _ request: NodeRequest, _ spec: CommandSpec, from caller: CommandCaller,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> ServiceStep {
         .task { seed in
             IndexTask(

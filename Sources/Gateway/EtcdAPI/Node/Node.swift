@@ -13,6 +13,8 @@ final class Node {
     private let certificate: Certificate?
     /// Kept by the connections: their number, and the size of their commands that have no reply yet.
     var connections = 0, commandBytes = 0
+    /// For how long the node may be silent: its `busy-limit`, from the heartbeat.
+    var busyLimit = Limits.leaderlessTimeout
 
     /// - Parameter certificate: nil for plain text.
     init(_ address: SocketAddress, secret: String, _ certificate: Certificate?, _ flusher: Flusher)

@@ -57,7 +57,7 @@ enum Leases {
     }
 
     /// Reads all leases in slices, each lease as its id and its granted seconds.
-    static func scan(
+    private static func scan(
         _ context: Context, after id: Int64? = nil, each: @escaping ([Fields]) throws -> Void,
         end: @escaping (ResponseHeader) throws -> Void
     ) {

@@ -1,13 +1,17 @@
+internal import JSONCoding
 internal import NIOCore
 internal import Protos
 internal import RPC
+internal import Skein
 internal import SwiftProtobuf
 
-/// The version and the health checks. They need no login, and are served from the last heartbeat.
+/// The version and the health checks. They need no login.
 enum Probes {
+    private static let json = "application/json"
+
     /// Returns false if the path is not a probe's.
-    static func reply(to call: Call, path: String, _ tenant: Tenant) -> Bool {
-        let json = "application/json"
+    static func reply(to call: Call, path: String, _ tenant: Tenant) throws -> Bool {
+        let query = call.head.path.dropFirst(path.count + 1).split(separator: "&")
         switch path {
         case "/version":
             call.reply(
@@ -15,16 +19,44 @@ enum Probes {
                 body:
                     #"{"etcdserver":"\#(Maintenance.version)","etcdcluster":"\#(Maintenance.version)"}"#
             )
-        case "/health" where tenant.isReady || call.head.path.contains("serializable=true"):
-            call.reply(type: json, body: #"{"health":"true","reason":""}"#)
+        case "/health" where query.contains("serializable=true"):
+            replyHealth(to: call, problem: tenant.isUnresponsive ? unresponsive : nil, tenant)
         case "/health":
-            call.reply(
-                status: 503, type: json, body: #"{"health":"false","reason":"RAFT NO LEADER"}"#)
-        case "/readyz" where !tenant.isReady: call.reply(status: 503, body: "no leader\n")
-        case "/readyz", "/livez": call.reply(body: "ok\n")
+            try read(tenant, for: call, ignoresSpace: query.contains("exclude=NOSPACE")) {
+                replyHealth(to: call, problem: $0, tenant)
+            }
+        case "/readyz":
+            try read(tenant, for: call, ignoresSpace: true) { reply(to: call, problem: $0) }
+        case "/livez": reply(to: call, problem: tenant.isUnresponsive ? unresponsive : nil)
         default: return false
         }
         return true
+    }
+
+    private static let unresponsive = "RANGE ERROR:the node does not respond"
+
+    /// Makes a linearizable read, and continues with what is wrong, in etcd's words.
+    private static func read(
+        _ tenant: Tenant, for call: Call, ignoresSpace: Bool, then next: @escaping (String?) -> Void
+    ) throws {
+        guard tenant.leader != 0 else { return next("RAFT NO LEADER") }
+        try tenant.health.send(about: tenant, for: call) { result in
+            switch result {
+            case .failure(let failure): next("RANGE ERROR:" + failure.message)
+            case .success(let reply):
+                next(ignoresSpace || reply == .integer(0) ? nil : "ALARM NOSPACE")
+            }
+        }
+    }
+
+    private static func replyHealth(to call: Call, problem: String?, _ tenant: Tenant) {
+        tenant.metrics.countHealthCheck(hasPassed: problem == nil)
+        let body: JSON = ["health": .string("\(problem == nil)"), "reason": .string(problem ?? "")]
+        call.reply(status: problem == nil ? 200 : 503, type: json, body: body.text)
+    }
+
+    private static func reply(to call: Call, problem: String?) {
+        call.reply(status: problem == nil ? 200 : 503, body: (problem ?? "ok") + "\n")
     }
 
     static func check(_ request: HealthRequest, _ call: Call, _ tenant: Tenant) throws {
@@ -49,8 +81,4 @@ enum Probes {
     private static func health(of tenant: Tenant) -> HealthResponse {
         .with { $0.status = tenant.isLeaderless ? .notServing : .serving }
     }
-}
-
-extension Tenant {
-    fileprivate var isReady: Bool { leader != 0 && !isLeaderless }
 }

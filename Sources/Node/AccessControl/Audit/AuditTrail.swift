@@ -130,8 +130,8 @@ public struct AuditTrail {
             return record(inner, carried, result: result, of: client, context)
         }
         if case .node(.proxy) = spec.scope {
-            for namespace in CommandTable.namespaces where request.matches(2, namespace.heartbeat) {
-                return
+            for namespace in CommandTable.namespaces {
+                for name in namespace.periodicCommands where request.matches(2, name) { return }
             }
         }
         // The node's own archiver polls all the time, and can only read.

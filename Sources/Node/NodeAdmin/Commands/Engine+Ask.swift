@@ -1,9 +1,11 @@
 internal import AccessControl
 internal import Bytes
 internal import Cluster
+internal import CommandTasks
 internal import Commands
 internal import Directives
 @_spi(Admin) internal import Engine
+internal import Groups
 internal import Membership
 internal import NodeCore
 internal import RESP
@@ -117,8 +119,22 @@ extension Engine {
                 writer.ok()
             }
         case .proxy: clients.grantLogin(request, user: user, now: context.now.boot, to: &writer)
-        default: writer.error(text: Self.notAboutSelf)
+        default:
+            guard let service = service(for: request) else {
+                writer.error(text: Self.notAboutSelf)
+                break
+            }
+            service.reply(toInquiry: request, groups.replicas, context, to: &writer)
         }
         return writer.bytes.copyBytes()
+    }
+
+    /// Only another service can have sent such a command: SKEIN.ASK refuses it.
+    private func service(for request: NodeRequest) -> (any NodeService)? {
+        let packed = PackedRequest(request.arguments)
+        guard case .found(let spec) = CommandTable.resolve(packed.request),
+            case .node(.feature) = spec.scope
+        else { return nil }
+        return clients.service(of: spec)
     }
 }

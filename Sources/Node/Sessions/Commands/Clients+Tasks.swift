@@ -4,6 +4,7 @@ internal import Bytes
 internal import ChangeConsumers
 public import ClusterMode
 public import CommandTasks
+public import Commands
 public import NodeCore
 public import Routing
 
@@ -59,6 +60,14 @@ extension Clients {
         let database = sessions[index].database
         let now = context.now.boot
         return run(index, ChangeListing(request, database: database, now: now), &router, &context)
+    }
+
+    /// The service that executes a command with `NodeCommand.feature`.
+    public func service(of spec: CommandSpec) -> any NodeService {
+        guard let service = services.first(where: { $0.feature == spec.feature })?.service else {
+            invariantFailed("\(spec.name) has no service")
+        }
+        return service
     }
 
     /// The session as a `NodeService` sees it.
