@@ -12,7 +12,7 @@ struct Etcd: ParsableCommand {
         abstract: "Lists, creates, changes, deletes and restores etcd tenants.",
         discussion: """
             A tenant is an independent etcd keyspace with ports of its own. A change exits with 1 if some node's port could \
-            not be set, or not be written to its configuration file; the other nodes are changed nevertheless.
+            not be set, opened, or written to its configuration file; the other nodes are changed nevertheless.
             """,
         subcommands: [List.self, Create.self, Change.self, Delete.self, Restore.self])
 
@@ -227,15 +227,22 @@ struct Etcd: ParsableCommand {
                 "\($0["node"].plain): \($0["endpoint"].plain.isEmpty ? "port closed" : $0["endpoint"].plain)"
             }
         }
-        let failures = results.filter { $0["persisted"].plain != "true" }
+        let failures = results.filter { !$0["error"].plain.isEmpty }
         for failure in failures {
             let (state, remedy) =
-                failure["changed"].plain == "true"
-                ? (
-                    "is changed only until it restarts",
-                    "Make the same change in its configuration by hand"
-                )
-                : ("has not confirmed the change", "When that is resolved, run \(retry)")
+                switch (failure["changed"].plain, failure["persisted"].plain) {
+                case ("true", "true"):
+                    (
+                        "does not serve the tenant",
+                        "Choose another port, or free this one: the node keeps trying it"
+                    )
+                case ("true", _):
+                    (
+                        "is changed only until it restarts",
+                        "Make the same change in its configuration by hand"
+                    )
+                default: ("has not confirmed the change", "When that is resolved, run \(retry)")
+                }
             complain(
                 "skein: \(failure["node"].plain) \(state): \(failure["error"].plain). \(remedy)")
         }

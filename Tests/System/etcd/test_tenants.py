@@ -145,14 +145,17 @@ def test_removed_node(site):
 
 
 def test_busy_port(site):
-    """The status names a port that another program has, until the node has got it."""
+    """The command fails on a port that another program has, and the status names it until the node has got it."""
     node, = site.cluster(1)
 
     def closed():
         return re.findall(r"tenant (\S+) is not served on (\S+):", run(TOOL, "status", "-p", node.port, code=None))
     with socket.create_server(("127.0.0.1", node.etcd2)):
-        etcd(node, "create", "a", "--etcd-port", node.etcd2)
-        time.sleep(1)  # Any new port is closed for a heartbeat or two.
+        assert "n1 does not serve the tenant: port %d is in use" % node.etcd2 in etcd(node, "create", "a", "--etcd-port", node.etcd2, code=1)
         wait(lambda: closed() == [("a", "127.0.0.1:%d" % node.etcd2)], "the status names the port")
     wait(lambda: not closed(), "the port is open")
     assert node.grpc(node.etcd2).put("k") == 2
+    with socket.create_server(("127.0.0.1", node.etcd3)):
+        assert "is in use" in etcd(node, "set", "a", "--etcd-port", node.etcd3, code=1), "the old port is no proof"
+    etcd(node, "set", "a", "--etcd-port", node.etcd4)
+    assert not is_closed(node.etcd4)

@@ -88,8 +88,8 @@ extension ClusterAdmin {
     }
 
     /// Sets and persists the ports on as many nodes as possible, and returns each one's outcome.
-    func apply(_ plan: [PortChange]) async throws -> [JSON] {
-        var results: [JSON] = []
+    func apply(_ plan: [PortChange], to tenant: String) async throws -> [JSON] {
+        var outcomes: [(change: PortChange, isChanged: Bool, problem: String?)] = []
         for change in plan {
             var isChanged = false
             var problem: String?
@@ -99,14 +99,38 @@ extension ClusterAdmin {
                 isChanged = true
                 _ = try await link.ask([change.node], ["CONFIG", "REWRITE"])[0].get()
             } catch let error as AdminError { problem = error.description }
+            outcomes.append((change, isChanged, problem))
+        }
+        var results: [JSON] = []
+        for (change, isChanged, problem) in outcomes {
+            let isOpened = isChanged && change.port > 0
+            let failure = isOpened ? try await awaitListening(change, for: tenant) : nil
             results.append([
                 "node": .string(change.node.name),
-                "endpoint": JSON(
-                    isChanged && change.port > 0 ? change.node.address(port: change.port) : nil),
+                "endpoint": JSON(isOpened ? change.node.address(port: change.port) : nil),
                 "changed": .bool(isChanged), "persisted": .bool(problem == nil),
-                "error": JSON(problem),
+                "error": JSON(problem ?? failure),
             ])
         }
         return results
+    }
+
+    /// Returns why the node does not listen on its new port; nil once it does. Its front end opens the port after a heartbeat or
+    /// two, and may have to start first.
+    private func awaitListening(_ change: PortChange, for tenant: String) async throws -> String? {
+        var failures = 0
+        for _ in 0..<300 {
+            let reply = try? await link.ask([change.node], ["INFO", "etcd"])[0].get()
+            let line = reply?.string.split(whereSeparator: \.isNewline).first {
+                $0.hasPrefix("etcd_tenant_\(tenant):")
+            }
+            let fields = line?.split(separator: ",") ?? []
+            if fields.contains("listening=1") { return nil }
+            // For a second, because the port's previous listener may still be closing.
+            failures = fields.contains("bind_failed=1") ? failures + 1 : 0
+            if failures > 10 { return "port \(change.port) is in use, or cannot be bound" }
+            try await Task.sleep(for: .milliseconds(100))
+        }
+        return "skein-gateway has not opened port \(change.port) within 30 seconds"
     }
 }

@@ -37,7 +37,7 @@ public struct TenantSettings: Sendable {
 }
 
 /// The changes return under `results` what happened to the port of each node that was concerned: its `endpoint`, whether it was
-/// `changed` and `persisted`, and otherwise the `error`.
+/// `changed` and `persisted`, and the `error` if it was not, or if the node does not listen on it.
 extension ClusterAdmin {
     /// A linearizable read.
     private func tenant(_ name: String) async throws -> TenantStatus {
@@ -91,7 +91,7 @@ extension ClusterAdmin {
             // Before the ports close, so that a refusal does not interrupt the clients.
             try await drop(name, at: seen.revision)
         }
-        let results = try await apply(plan)
+        let results = try await apply(plan, to: name)
         let isRecreated = (try? await tenant(name).exists) == true
         return [
             "tenant": .string(name), "results": .array(results), "recreated": .bool(isRecreated),
@@ -122,6 +122,6 @@ extension ClusterAdmin {
         if creates || !options.isEmpty {
             _ = try await link.call(["SKEIN.ETCD", "CONFIGURE", name] + options)
         }
-        return ["tenant": .string(name), "results": .array(try await apply(plan))]
+        return ["tenant": .string(name), "results": .array(try await apply(plan, to: name))]
     }
 }
