@@ -116,22 +116,18 @@ extension Membership {
         else {
             return
         }
-        // Increase a peer's backoff only after the loop, so that it can receive several groups in one pass.
-        var handedTo: [Int] = []
         let moment = context.moment
         for group in control.replicas.ids where control.replicas[group].isLeader {
-            guard
-                let at = preferredPeer(
-                    for: group, control.replicas, peers, context)
+            guard let at = preferredPeer(for: group, control.replicas, peers, context),
+                let since = control.replicas[group].core.leadsSince,
+                control.transferLeadership(in: group, to: peers[at].id, moment)
             else { continue }
-            guard control.transferLeadership(in: group, to: peers[at].id, moment) else { continue }
-            if !handedTo.contains(at) { handedTo.append(at) }
+            peers.preferred(at, since: since, now: moment.now)
             context.log(
                 .notice,
                 "leader-transfer group=\(group) to=\(peers[at].name) reason=leader-priority"
             )
         }
-        for at in handedTo { peers.preferred(at) }
     }
 
     /// The peer that should lead a group instead of this node: the one with the highest priority

@@ -14,6 +14,8 @@ public struct PeerWatch {
     var link: LinkID?
     /// How long it must have been healthy before leadership is transferred to it.
     var calm = EngineLimits.calmTime
+    /// When `calm` was last doubled.
+    var preferredAt = Instant(nanoseconds: .min)
     /// Whether its clock was found to run at a different speed.
     var clockDisagrees = false
 }

@@ -260,13 +260,17 @@ public struct Peers: ~Copyable {
     /// held since `led`.
     public func isCalm(_ at: Int, since led: Instant, now: Instant) -> Bool {
         guard let since = all[at].watch.wellSince else { return false }
-        return now - max(since, led) >= all[at].watch.calm
+        let isNew = led > all[at].watch.preferredAt
+        return now - max(since, led) >= (isNew ? all[at].watch.calm : EngineLimits.calmTime)
     }
 
-    /// Records a leadership transfer to the peer. Doubles the wait before the next one, in case it cannot stay leader.
-    public mutating func preferred(_ at: Int) {
+    /// Records the transfer to the peer of a leadership that this node has held since `led`. Doubles the wait for leaderships that
+    /// this node gains from now on, in case the peer cannot stay leader. Those that it has already are no sign of that.
+    public mutating func preferred(_ at: Int, since led: Instant, now: Instant) {
+        guard led > all[at].watch.preferredAt else { return }
         let longer = all[at].watch.calm + all[at].watch.calm
         all[at].watch.calm = min(longer, EngineLimits.calmTimeMax)
+        all[at].watch.preferredAt = now
     }
 
     /// Whether to log now which peers this node is waiting for: after 3 seconds, then every 30.

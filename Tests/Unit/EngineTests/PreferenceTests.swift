@@ -36,6 +36,22 @@ import Testing
         #expect(cluster.replica(preferred, 0)!.role == .leader)
     }
 
+    @Test func `a transfer does not delay that of a group which was won a little later`() throws {
+        let cluster = try formed()
+        let holder = try #require(
+            cluster.nodes.indices.first { $0 != cluster.leader(0) && $0 != cluster.leader(1) })
+        let preferred = (holder + 1) % cluster.nodes.count
+        for group in 0...1 {
+            _ = cluster.ask("SKEIN.TRANSFER \(group) \(holder + 1)\r\n", try cluster.open(holder))
+            try #require(cluster.run(seconds: 2) { cluster.leader(group) == holder })
+            cluster.run(milliseconds: 2000)
+        }
+        try priority(cluster, preferred, 200)
+        try #require(cluster.run(seconds: 10) { cluster.leader(0) == preferred })
+        try #require(cluster.leader(1) == holder)
+        #expect(cluster.run(seconds: 4) { cluster.leader(1) == preferred })
+    }
+
     @Test func `a member that is down, cut off or lags is not preferred`() throws {
         let cluster = try formed()
         let leader = cluster.leader()!
