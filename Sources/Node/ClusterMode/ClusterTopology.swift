@@ -107,7 +107,12 @@ public struct ClusterTopology {
             if !masters.isEmpty { nodes[at].master = masters[Int(number.raw) % masters.count] }
         }
         for (group, holders) in zip(groups, holders) {
-            for part in parts where part.group == group.id { addRow(part, holders) }
+            // A voter that is no master at the moment may return as the master of some of these slots. If it were listed, redis-py
+            // would take the MOVED for a failover, and no longer count the present master as one.
+            let voters =
+                Redirects.usesReplicas(context) ? replicas.holders(of: group.id, context) : []
+            let listed = holders.filter { !voters.contains($0) }
+            for part in parts where part.group == group.id { addRow(part, listed) }
         }
     }
 

@@ -160,6 +160,7 @@ def test_replicas_through_changes(site):
         check(masters=3)
         third.process.send_signal(signal.SIGSTOP)
         check(masters=2)
+        assert not connect().get_replicas(), "its return would look like a failover"
         time.sleep(2)
         third.process.send_signal(signal.SIGCONT)
         with redis.RedisCluster("127.0.0.1", third.redirect) as newcomer:
