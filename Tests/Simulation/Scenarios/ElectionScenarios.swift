@@ -237,10 +237,13 @@ extension Scenario {
             let before = stage.readings()
             try writeAll("\(round)", stage)
             stage.pass(.seconds(2))
+            // An entry of a consistency check may be in flight at either moment, but not at both.
+            let earlier = stage.readings()
+            stage.pass(.milliseconds(50))
             let after = stage.readings()
             for group in 1...groups {
                 try stage.expect(
-                    Set(after.map { $0?[group].applied }).count == 1,
+                    [earlier, after].contains { Set($0.map { $0?[group].applied }).count == 1 },
                     "round \(round): group \(group) is at rest and not everywhere applied")
                 if after[0]?[group].lastIndex ?? 0 > before[0]?[group].lastIndex ?? 0 {
                     stage.met("groups that woke at once")

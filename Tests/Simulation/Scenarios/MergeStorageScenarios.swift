@@ -216,7 +216,10 @@ extension Scenario {
         node.diskFullUntil = .zero
         restartWithoutPower([node.number], stage)
         stage.allowSnapshots(false, on: [node.number])
-        stage.pass(.seconds(2))
+        // The others may need a timeout to notice that their links to the old process are dead.
+        try stage.wait("the node to drop the parents", within: .seconds(10)) {
+            stage.reading(node.number, upper) == nil && stage.count("snapshot-not-removed") > 0
+        }
         stage.met("files left behind", times: stage.count("snapshot-not-removed"))
         restartWithoutPower([node.number], stage)
         try stage.awaitMergesEnd()

@@ -96,11 +96,9 @@ extension Scenario {
 
     private static func flushIsAtomic(_ stage: Stage) throws(ScenarioError) {
         let keys = stage.keys(inParts: 4)
-        try stage.wait("several nodes to lead", within: .seconds(60)) {
-            Set((1...4).compactMap { stage.leader(of: $0) }).count > 1
-        }
         stage.pass(.seconds(1))
         for command in [ClientCommand("FLUSHALL"), ClientCommand("SWAPDB", "0", "1")] {
+            try stage.separateLeaders()
             guard let late = stage.leader(of: 1) else { throw .precondition("no leader") }
             let origin = stage.others(than: late)[0]
             try stage.connect(1, to: origin)

@@ -65,10 +65,7 @@ extension Scenario {
 
     private static func overtakenRead(_ stage: Stage) throws(ScenarioError) {
         for node in stage.nodes {
-            try stage.wait("several nodes to lead", within: .seconds(60)) {
-                let leaders = (1...4).compactMap { stage.leader(of: $0) }
-                return leaders.count == 4 && Set(leaders).count > 1
-            }
+            try stage.separateLeaders()
             guard let slow = (1...4).first(where: { stage.leader(of: $0) != node }),
                 let absent = stage.leader(of: slow),
                 let fast = (1...4 as ClosedRange<UInt32>).first(where: {

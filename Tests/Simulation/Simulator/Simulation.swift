@@ -307,6 +307,13 @@ public final class Simulation {
         enter(.settling)
         // A coordinator that timed out early leaves its locks for the whole of the raised timeout.
         _ = advance(inSteps: checkStep, within: options.healing, until: { !hasOpenTransactions })
+        // A load balancer would also wait for `SKEIN.READY`.
+        let haveStarted = advance(inSteps: checkStep, within: options.healing) {
+            presentNodes.allSatisfy { nodes[$0].process?.isStarting != true }
+        }
+        guard haveStarted || !foundSoFar.isEmpty else {
+            return complainAboutLiveness("a node is still replaying its log")
+        }
         startFinalReads()
         // With tiny limits the sequential final reads take long, so wait as long as replies arrive.
         var before = -1

@@ -493,6 +493,9 @@ final class SimulatedProcess {
     /// Whether every replica has its state.
     var hasStates: Bool { engine.replicas.allSatisfy { !$0.isLoading && !$0.lacksState } }
 
+    /// Whether clients may still get -LOADING because of the start.
+    var isStarting: Bool { engine.context.isLoading || engine.context.isStarting }
+
     /// Groups that lost their state and need a peer's snapshot.
     var groupsWithoutState: [UInt32] { engine.replicas.filter(\.lacksState).map(\.group.raw) }
 

@@ -70,6 +70,17 @@ extension Stage {
         }
     }
 
+    /// Makes sure that groups 1 and 2 have different leaders. The planner gives a team's groups one leader again within seconds.
+    func separateLeaders() throws(ScenarioError) {
+        try insist(until: "groups 1 and 2 to have different leaders") {
+            let leaders = (1...simulation.options.groups).compactMap { leader(of: UInt32($0)) }
+            return leaders.count == simulation.options.groups && leaders[0] != leaders[1]
+        } request: {
+            guard let first = leader(of: 1) else { return }
+            simulation.operate("SKEIN.TRANSFER 2 \(others(than: first)[0])", at: first)
+        }
+    }
+
     /// A request may be refused for now, or be lost with a leader.
     private func insist(until what: String, _ condition: () -> Bool, request: () -> Void)
         throws(ScenarioError)

@@ -121,6 +121,7 @@ extension Simulation {
                 recycle(node)
             } else {
                 relaxPolicy(toRemove: id)
+                makeSpaceForRemoval()
                 // The number of a later node could be mistaken for a name.
                 operate("SKEIN.FORGET \(Int(id) == node ? "\(id)" : "n\(node)")")
             }
@@ -129,6 +130,14 @@ extension Simulation {
             counts.add(.takenIn)
             operations.wiped = nil
         }
+    }
+
+    /// Applies the remedy that the log names if no node has the memory for the replicas of the one that leaves.
+    private func makeSpaceForRemoval() {
+        guard phase == .healing,
+            nodes.contains(where: { $0.eventCounts["repair-needs-memory"] != nil })
+        else { return }
+        for number in presentNodes { operate("CONFIG SET maxmemory 0", at: number) }
     }
 
     /// A node that founded the cluster alone accepts nobody
