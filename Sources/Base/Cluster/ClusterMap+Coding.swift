@@ -2,7 +2,7 @@
 //
 //   u8 format version (7) | u64 u64 cluster id | u64 u64 hash seed | u32 cluster version
 //   varint members, each: u16 id | name | host | u16 peer port | u16 client port | u64 store id
-//   varint groups, each: u32 id | u16 first slot | u16 last slot
+//   varint groups, each: u32 id | u16 first slot, as `SlotRange.encodedFirst` | u16 last slot
 //   u64 epoch | u16 last node | varint founders, each u16 | varint leaving, each u16
 //   u64 revision | u8 replication factor | for each member: u8 flags (1: away, 2: drained, 4: a machine follows,
 //       8: a region follows) | zone | machine | region
@@ -54,7 +54,7 @@ extension ClusterMap {
         buffer.append(varint: UInt64(groups.count))
         for group in groups {
             buffer.append(littleEndian: group.id)
-            buffer.append(littleEndian: group.slots.first.raw)
+            buffer.append(littleEndian: group.slots.encodedFirst)
             buffer.append(littleEndian: group.slots.last.raw)
         }
         buffer.append(littleEndian: epoch)
@@ -135,12 +135,7 @@ extension ClusterMap {
         var ranges: [(id: UInt32, slots: SlotRange)] = []
         for _ in 0..<groupCount {
             let id = try reader.read(UInt32.self)
-            let first = try reader.read(UInt16.self)
-            let last = try reader.read(UInt16.self)
-            guard first <= last, last < UInt16(HashSlot.count) else {
-                throw .invalid("slots of a group")
-            }
-            ranges.append((id, SlotRange(HashSlot(first), HashSlot(last))))
+            ranges.append((id, try SlotRange(encodedFirst: reader.read(), last: reader.read())))
         }
         let epoch: UInt64 = try reader.read()
         let lastNode: UInt16 = try reader.read()
@@ -184,7 +179,8 @@ extension ClusterMap {
         }
         return Group(
             id: group.id, slots: group.slots, placement: group.placement,
-            slotsAtBirth: SlotRange(group.slots.first, HashSlot(last)),
+            slotsAtBirth: SlotRange(
+                group.slots.first, HashSlot(last), holdsTenants: group.slots.holdsTenants),
             parent: parent == 0 ? nil : parent)
     }
 

@@ -87,8 +87,10 @@ public struct ClusterMap: Equatable, Sendable {
     public let clusterVersion: UInt32
     /// Sorted by id.
     public let members: [Member]
-    /// Sorted by slots. Together they cover all slots without gaps or overlaps.
+    /// `keyGroups`, and then `tenantGroups`.
     public let groups: [Group]
+    /// The groups that hold keys, sorted by slots. Together they cover all slots without gaps or overlaps.
+    public let keyGroups: [Group]
     /// The ids of the nodes that founded the cluster, ascending: the first voters of every group.
     public let founders: [UInt16]
     /// The highest id that any node ever had.
@@ -147,6 +149,7 @@ public struct ClusterMap: Equatable, Sendable {
         self.clusterVersion = clusterVersion
         self.members = members
         self.groups = groups
+        keyGroups = Array(groups.prefix { !$0.slots.holdsTenants })
         try Self.check(members)
         for member in members where member.id > self.lastNode { throw .invalid("id of a member") }
         guard !self.founders.isEmpty, self.founders.count <= Self.membersMax else {
@@ -159,8 +162,10 @@ public struct ClusterMap: Equatable, Sendable {
                 copysets: Copysets(
                     founders: members, under: policy, replicationFactor: replicationFactor
                 ).sets,
-                isManual: groups.count > 1)
-        groupOfSlot = try Self.slotTable(groups)
+                isManual: groups.count { !$0.slots.holdsTenants } > 1)
+        guard groups.count <= Self.groupsMax else { throw .invalid("number of groups") }
+        groupOfSlot = try Self.slotTable(keyGroups)
+        try Self.check(tenantGroups: groups.dropFirst(keyGroups.count))
         positionOfGroup = Dictionary(zip(groups.map(\.id), groups.indices)) { first, _ in first }
         guard positionOfGroup.count == groups.count, positionOfGroup[0] == nil else {
             throw .invalid("id of a group")
@@ -184,7 +189,7 @@ public struct ClusterMap: Equatable, Sendable {
             || settings.version > other.settings.version
     }
 
-    /// The id of the group that holds `slot`; O(1).
+    /// The id of the group that holds the keys of `slot`; O(1).
     public func group(for slot: HashSlot) -> UInt32 {
         groups[Int(groupOfSlot[Int(slot.raw)])].id
     }
@@ -228,7 +233,6 @@ public struct ClusterMap: Equatable, Sendable {
     }
 
     private static func slotTable(_ groups: [Group]) throws(DecodeError) -> [UInt16] {
-        guard groups.count <= groupsMax else { throw .invalid("number of groups") }
         var table: [UInt16] = []
         table.reserveCapacity(HashSlot.count)
         for (position, group) in groups.enumerated() {

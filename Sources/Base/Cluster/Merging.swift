@@ -51,6 +51,9 @@ extension ClusterMap {
     public func refusal(ofMerging id: UInt32, with other: UInt32) -> String? {
         guard let moved = group(id) else { return "there is no group \(id)" }
         guard let host = group(other) else { return "there is no group \(other)" }
+        for group in [moved, host] where group.slots.holdsTenants {
+            return "group \(group.id) holds etcd tenants"
+        }
         guard moved.precedes(host) || host.precedes(moved) else {
             return "the slots of groups \(id) and \(other) are not adjacent"
         }

@@ -31,6 +31,8 @@ public enum NodeChange: Equatable, Sendable {
     case away(UInt16, Bool)
     /// The slots of a group from this one on go to a new group. The group's leader sees to that.
     case split(group: UInt32, at: HashSlot, isAutomatic: Bool = false)
+    /// The etcd tenants of this slot and its neighbors go to a group of their own: see `TenantGroups.swift`.
+    case splitTenants(at: HashSlot)
     /// The nodes form these copysets.
     case arrange(copysets: [[UInt16]])
     /// Groups may merge by themselves again (`Layout.isManual`).
@@ -140,7 +142,7 @@ extension ClusterMap {
             next = epoch
         case .place, .settled, .replicate, .describe, .away, .split, .drain, .arrange,
             .resumeMerging, .planMerge, .cancelMerge, .merge, .mergeSaved, .endMerge, .placeReaders,
-            .readerReady:
+            .readerReady, .splitTenants:
             next = epoch
             revision += 1
             guard apply(change, to: &members, &groups, &factor, &layout) else { return nil }
@@ -189,6 +191,7 @@ extension ClusterMap {
             guard let changed = self.groups(splitting: group, at: slot) else { return false }
             groups = changed
             if !isAutomatic { layout.isManual = true }
+        case .splitTenants(let slot): groups = self.groups(splittingTenantsAt: slot) ?? groups
         case .arrange(let copysets): layout.copysets = copysets
         case .resumeMerging: layout.isManual = false
         case .drain(let id, let isDrained):
@@ -235,6 +238,7 @@ extension ClusterMap {
 //   22 merge       u32 lower | u32 upper
 //   23 mergeSaved  u32 group | u16 node
 //   24 endMerge    u32 group
+//   25 splitTenants u16 slot, since cluster version 7
 
 extension NodeChange {
     private static let formatVersion: UInt8 = 1
@@ -296,6 +300,9 @@ extension NodeChange {
         case .split(let group, let slot, let isAutomatic):
             buffer.append(UInt8(isAutomatic ? 13 : 10))
             buffer.append(littleEndian: group)
+            buffer.append(littleEndian: slot.raw)
+        case .splitTenants(let slot):
+            buffer.append(UInt8(25))
             buffer.append(littleEndian: slot.raw)
         case .arrange(let copysets):
             buffer.append(UInt8(14))
@@ -394,6 +401,10 @@ extension NodeChange {
         case 22: self = .merge(lower: try reader.read(), upper: try reader.read())
         case 23: self = .mergeSaved(group: try reader.read(), node: try reader.read())
         case 24: self = .endMerge(group: try reader.read())
+        case 25:
+            let slot: UInt16 = try reader.read()
+            guard slot < UInt16(HashSlot.count) else { throw .invalid("slot of a split") }
+            self = .splitTenants(at: HashSlot(slot))
         default: throw .invalid("kind of a node change")
         }
         guard reader.remaining == 0 else { throw .invalid("bytes after a node change") }

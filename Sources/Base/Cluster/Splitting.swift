@@ -26,6 +26,7 @@ extension ClusterMap {
         guard let group = group(id) else {
             return "there is no group \(id)"
         }
+        guard !group.slots.holdsTenants else { return "group \(id) holds etcd tenants" }
         guard group.slots.first < slot, slot <= group.slots.last else {
             return
                 "group \(id) has the slots \(group.slots.first.raw) to \(group.slots.last.raw), and each part needs some"
@@ -33,9 +34,14 @@ extension ClusterMap {
         guard Int(slot.raw) % HashSlot.perBlock == 0 else {
             return "the slot must be a multiple of \(HashSlot.perBlock)"
         }
+        return obstacle(toSplitting: id)
+    }
+
+    /// Why a group cannot be split now, wherever that would be; nil if it can.
+    func obstacle(toSplitting id: UInt32) -> String? {
         guard !isSplitting(id) else { return "group \(id) is being split already" }
         guard !isMerging(id) else { return "group \(id) is being merged" }
-        guard !group.placement.isMoving else {
+        guard placement(of: id)?.isMoving == false else {
             return "a replica of group \(id) is moving"
         }
         guard groups.count < Self.groupsMax else {

@@ -77,7 +77,7 @@ public final class Coordinator {
             bytes > StepReply.bytesMax ? .tooLong : bytes > replyBytesMax ? .outOfMemory : nil
         }
 
-        var groups: [GroupID] { map.groups.map { GroupID($0.id) }.sorted() }
+        var groups: [GroupID] { map.keyGroups.map { GroupID($0.id) }.sorted() }
     }
 
     /// What the node is to do. It reports each reply with the number of the round.
@@ -167,8 +167,16 @@ public final class Coordinator {
 
     /// Whether `proceed` should be called at once.
     public var hasWork: Bool {
-        !due.isEmpty || !pausedScripts.isEmpty || !outbox.isEmpty || readSteps.hasWork
+        !outbox.isEmpty
+            || (!due.isEmpty || !pausedScripts.isEmpty || readSteps.hasWork) && !isPaused
     }
+    /// Measures the commands that the coordinator executes itself, so that they keep to the timer's `LoopShare`.
+    public var timer: CommandTimer? {
+        get { scratchKeyspace.context.timer }
+        set { scratchKeyspace.context.timer = newValue }
+    }
+    /// Whether slow commands must leave the loop to etcd tenants.
+    private var isPaused: Bool { timer?.share?.isPaused == true }
     /// Whether it should be called in any turn, because it waits for this node's replicas.
     public var isPolling: Bool { !polls.isEmpty }
     /// Clients that wait in blocking commands.
@@ -238,17 +246,20 @@ public final class Coordinator {
     ///
     /// - Parameter receivers: for PUBLISH in scripts.
     public func proceed(receivers: @escaping ReceiverCount, local: LocalRead) {
+        guard timer?.share?.admits(.coordinator) != false else { return }
         scratchKeyspace.beginSlice(receivers: receivers)
         defer { scratchKeyspace.endSlice() }
-        for _ in pausedScripts.indices where scratchKeyspace.instructions > 0 {
+        for _ in pausedScripts.indices where scratchKeyspace.instructions > 0 && !isPaused {
             pausedScripts.removeFirst()()
         }
         due += exchange(&polls, with: [])
         pollAt = .distantFuture
         for _ in 0..<Self.localRoundsPerTurn {
-            guard !due.isEmpty || readSteps.hasWork else { break }
-            for each in exchange(&due, with: []) { each() }
-            readSteps.continueRounds()
+            guard !due.isEmpty || readSteps.hasWork, !isPaused else { break }
+            var steps = exchange(&due, with: [])[...]
+            while !isPaused, let step = steps.popFirst() { step() }
+            if !steps.isEmpty { due.insert(contentsOf: steps, at: 0) }
+            readSteps.continueRounds { isPaused }
             readSteps.flush(local) { group, bytes, suitsFollower in
                 let round = nextRound()
                 outbox.append(.read(bytes, group, round: round, suitsFollower: suitsFollower))

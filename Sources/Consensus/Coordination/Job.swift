@@ -215,7 +215,7 @@ final class Attempt {
     ) {
         id = TransactionID(origin: environment.origin, number: number)
         self.home =
-            home ?? job.firstKey.map(environment.group) ?? GroupID(environment.map.groups[0].id)
+            home ?? job.firstKey.map(environment.group) ?? GroupID(environment.map.keyGroups[0].id)
         isShared = job.isReadOnly
         if job.isPipeline {
             givesWayAt =

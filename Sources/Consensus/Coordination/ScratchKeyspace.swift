@@ -29,7 +29,11 @@ final class ScratchKeyspace {
         context.mode = .apply
     }
 
-    func makeEmpty() -> ScratchKeyspace { ScratchKeyspace(hash: hash, scriptMemory: scriptMemory) }
+    func makeEmpty() -> ScratchKeyspace {
+        let empty = ScratchKeyspace(hash: hash, scriptMemory: scriptMemory)
+        empty.context.timer = context.timer
+        return empty
+    }
 
     func beginSlice(receivers: @escaping ReceiverCount) {
         instructions = ReplicationLimits.scriptInstructionsPerTurn

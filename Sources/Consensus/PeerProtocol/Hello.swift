@@ -74,7 +74,7 @@ public enum DiskCondition: Comparable, Sendable {
 
 /// The first frame on a link, in both directions. Sent again when `mayLackEntries`, `knownGaps`,
 /// `logSpace`, `redirects`, `events`, `maxMemory`, `isMemoryFull`, `refusesForMemory`, `refusesForDisk`, `hotBytes`,
-/// `processBytes`, `disk`, `diskBytes` or `settingsVersion` has changed.
+/// `processBytes`, `disk`, `diskBytes`, `fullTenantGroups`, `areKeysCrowdedOut` or `settingsVersion` has changed.
 public struct Hello: Equatable, Sendable {
     /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
@@ -159,6 +159,10 @@ public struct Hello: Equatable, Sendable {
     public var disk = DiskCondition.ok
     /// The disk space that the data directory can have, used or free, in bytes; 0 if that is not known, and for a witness.
     public var diskBytes = 0
+    /// The tenant groups that must not grow, because the node has no memory for that.
+    public var fullTenantGroups: [UInt32] = []
+    /// Its groups of keys must not grow, because they and its tenant groups fill the process.
+    public var areKeysCrowdedOut = false
 
     public init(
         name: String, node: UInt16, storeID: StoreID, boot: UInt64, membership: MembershipState,
@@ -218,7 +222,8 @@ public struct Hello: Equatable, Sendable {
         bytes.append(littleEndian: clientPort)
         bytes.append(syncMode)
         let refusals: UInt8 = (refusesForMemory ? 4 : 0) | (refusesForDisk ? 8 : 0)
-        let condition: UInt8 = disk == .stalled ? 32 : disk == .slow ? 16 : 0
+        let condition: UInt8 =
+            (disk == .stalled ? 32 : disk == .slow ? 16 : 0) | (areKeysCrowdedOut ? 64 : 0)
         bytes.append(UInt8(mayLackEntries ? 1 : 0) | (isMemoryFull ? 2 : 0) | refusals | condition)
         bytes.append(varint: UInt64(knownGaps.count))
         for gap in knownGaps {
@@ -252,7 +257,10 @@ public struct Hello: Equatable, Sendable {
         bytes.append(varint: settingsVersion)
         bytes.append(lengthPrefixed: Array(machine.utf8).span)
         bytes.append(lengthPrefixed: Array(region.utf8).span)
-        if diskBytes > 0 { bytes.append(varint: UInt64(diskBytes)) }
+        if diskBytes > 0 || !fullTenantGroups.isEmpty { bytes.append(varint: UInt64(diskBytes)) }
+        guard !fullTenantGroups.isEmpty else { return }
+        bytes.append(varint: UInt64(fullTenantGroups.count))
+        for group in fullTenantGroups { bytes.append(littleEndian: group) }
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -276,6 +284,7 @@ public struct Hello: Equatable, Sendable {
         (mayLackEntries, isMemoryFull) = (flags & 1 != 0, flags & 2 != 0)
         (refusesForMemory, refusesForDisk) = (flags & 4 != 0, flags & 8 != 0)
         disk = flags & 32 != 0 ? .stalled : flags & 16 != 0 ? .slow : .ok
+        areKeysCrowdedOut = flags & 64 != 0
         let gaps = try reader.readCount()
         guard gaps <= Int(UInt16.max) else { throw .invalid("gaps") }
         for _ in 0..<gaps {
@@ -319,6 +328,8 @@ public struct Hello: Equatable, Sendable {
         machine = try Hello.text(reader.readLengthPrefixed())
         region = try Hello.text(reader.readLengthPrefixed())
         if reader.remaining > 0 { diskBytes = Int(clamping: try reader.readVarint()) }
+        guard reader.remaining > 0 else { return }
+        for _ in 0..<(try reader.readCount()) { fullTenantGroups.append(try reader.read()) }
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

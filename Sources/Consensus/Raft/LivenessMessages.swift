@@ -57,8 +57,10 @@ public struct LivenessPong: Equatable, Sendable {
     /// 1970; nil if it has none.
     public var wall: Int64?
     public var clusterTime: Int64?
+    /// The replying node has etcd clients, and a slow command keeps it from serving them.
+    public var isStalled = false
 
-    /// Bytes of the encoding: `u8 2 | u8 version | u16 sender | u32 zero | 9 * u64`. A missing
+    /// Bytes of the encoding: `u8 2 | u8 version | u16 sender | u32 1 if stalled, else 0 | 9 * u64`. A missing
     /// clock is encoded as `Int64.min`.
     public static let encodedBytes = 80
 
@@ -97,7 +99,7 @@ public enum LivenessMessage: Equatable, Sendable {
             buffer.append(littleEndian: ping.sendTime.nanoseconds)
             buffer.append(littleEndian: ping.sequence)
         case .pong(let pong):
-            Self.encodeHead(2, pong.sender, 0, into: &buffer)
+            Self.encodeHead(2, pong.sender, pong.isStalled ? 1 : 0, into: &buffer)
             buffer.append(littleEndian: pong.boot)
             buffer.append(littleEndian: pong.pingBoot)
             buffer.append(littleEndian: pong.pingTime.nanoseconds)
@@ -150,6 +152,7 @@ public enum LivenessMessage: Equatable, Sendable {
                 promise: Interval(nanoseconds: try reader.read()))
             pong.wall = Self.time(try reader.read())
             pong.clusterTime = Self.time(try reader.read())
+            pong.isStalled = extra & 1 != 0
             message = .pong(pong)
         default:
             throw .invalid("liveness message type")

@@ -150,6 +150,8 @@ public final class PairLiveness: Sendable {
         var node: NodeID
         var peers: [Peer]
         var loopStamp: Instant
+        /// When a turn last ended while the node had etcd clients; nil while it has none.
+        var servedTenantsAt: Instant?
         /// The longest promise that the silence after a restart would cover (L7).
         var promiseMax: Interval
         var syncStarted: Instant?
@@ -164,6 +166,8 @@ public final class PairLiveness: Sendable {
         let id: NodeID
         /// No group contains both this peer and this node any more. Promises made to it still bind.
         var isRetired = false
+        /// When its latest stall was first and last reported, and whether its latest pong has done so.
+        var stall: (firstSeen: Instant, lastSeen: Instant, isCurrent: Bool)?
         // What the peer told this node, and what this node promised to it.
         var boot: UInt64?
         var lastHeard: Instant?
@@ -219,8 +223,36 @@ public final class PairLiveness: Sendable {
     // MARK: Vouching for this node
 
     /// Reports that the event loop is running. Call it every turn.
-    public func stampLoop(now: Instant) {
+    ///
+    /// - Parameter servesTenants: whether the etcd front end is connected. Its heartbeats cause four turns a second.
+    public func stampLoop(now: Instant, servesTenants: Bool = false) {
+        state.withLock {
+            $0.loopStamp = max($0.loopStamp, now)
+            $0.servedTenantsAt = servesTenants ? now : nil
+        }
+    }
+
+    /// Reports that the loop has completed a command within a long turn.
+    public func noteProgress(now: Instant) {
         state.withLock { $0.loopStamp = max($0.loopStamp, now) }
+    }
+
+    /// The lengths of a turn that count as a stall. Shorter turns do not endanger an etcd lease, and a node with a longer one
+    /// counts as hung, so that leases do not last forever.
+    private static let stallTimes = Interval.milliseconds(1100)...Interval.seconds(120)
+
+    /// When a peer was last unable to serve its etcd clients; nil if none ever was.
+    public var lastPeerStall: Instant? {
+        state.withLock { $0.peers.compactMap { $0.stall?.lastSeen }.max() }
+    }
+
+    /// Whether the requests of etcd clients may still be waiting at a peer whose stall was known at `time`.
+    public func isAnyPeerStalled(since time: Instant, now: Instant) -> Bool {
+        state.withLock {
+            $0.peers.contains { peer in
+                peer.stall.map { $0.firstSeen <= time && now < $0.lastSeen + promise } ?? false
+            }
+        }
     }
 
     /// A sync of the log begins. One is in flight at a time.
@@ -396,6 +428,9 @@ public final class PairLiveness: Sendable {
     public func receive(_ ping: LivenessPing, now: Instant, wall: Int64? = nil) -> LivenessPong? {
         guard var pong = promise(for: ping, now: now) else { return nil }
         pong.wall = wall
+        pong.isStalled = state.withLock {
+            $0.servedTenantsAt.map { Self.stallTimes ~= now - $0 } ?? false
+        }
         pong.clusterTime = clusterClock.map { now.milliseconds + $0 }
         return pong
     }
@@ -487,6 +522,12 @@ public final class PairLiveness: Sendable {
         state.withLock { state in
             guard pong.pingBoot == boot, let at = state.position(of: pong.sender) else { return }
             guard pong.boot >= state.peers[at].peerBoot, pong.pingTime <= now else { return }
+            if pong.isStalled {
+                let known = state.peers[at].stall.flatMap { $0.isCurrent ? $0.firstSeen : nil }
+                state.peers[at].stall = (known ?? now, now, true)
+            } else {
+                state.peers[at].stall?.isCurrent = false
+            }
             if pong.boot > state.peers[at].peerBoot {
                 state.peers[at].peerBoot = pong.boot
                 state.peers[at].clock = ClockComparison()

@@ -1,5 +1,6 @@
 public import Bytes
 public import RESP
+public import Slots
 public import Store
 
 /// What command handlers work on: the keys of one replica, the reply, and the context of one
@@ -83,6 +84,8 @@ public struct CommandContext: ~Copyable {
     /// The elements that all writes so far have examined, and at least one for each write that `mayBeSlow`. An element takes about
     /// as long as a byte of plain commands. The sum differs between replicas, so no command may look at it.
     public internal(set) var writeWork = 0
+    /// The slots whose etcd tenants have left this group or its ancestors for groups of their own, ascending. Replicated state.
+    public var movedTenants: [SlotRange] = []
     /// Nil unless commands are timed. No logged command may look at it.
     public var timer: CommandTimer?
     /// Nil while no part needs any. No logged command may look at it.

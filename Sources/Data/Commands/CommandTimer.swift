@@ -11,6 +11,11 @@ public final class CommandTimer {
     /// Further kinds of commands in one turn count only towards `total`.
     private static let kindsMax = 32
 
+    /// For how long one replica applies entries, and all slow commands together run beside etcd tenants, before the loop goes on.
+    public let turnBudget: Interval
+    /// Nil unless the cluster has tenant groups.
+    public private(set) var share: LoopShare?
+
     private let clock: () -> Instant
     /// Of all measured commands so far.
     public private(set) var total = Interval(nanoseconds: 0)
@@ -18,12 +23,24 @@ public final class CommandTimer {
     private var turn: [(key: CostKey, time: Interval, count: Int64)] = []
 
     /// - Parameter clock: monotonic.
-    public init(clock: @escaping () -> Instant) { self.clock = clock }
+    public init(turnBudget: Interval = .milliseconds(20), clock: @escaping () -> Instant) {
+        self.turnBudget = turnBudget
+        self.clock = clock
+    }
+
+    /// Call it when the cluster has a tenant group.
+    public func beginSharing() { if share == nil { share = LoopShare(budget: turnBudget) } }
 
     public var now: Instant { clock() }
 
     /// Records one command.
     public func add(_ time: Interval, to key: CostKey) {
+        share?.charge(time)
+        add(charged: time, to: key)
+    }
+
+    /// The same for a command whose time was charged to `share` slice by slice.
+    public func add(charged time: Interval, to key: CostKey) {
         (total, last) = (total + time, time)
         if let at = turn.firstIndex(where: { $0.key == key }) {
             turn[at] = (key, turn[at].time + time, turn[at].count + 1)
@@ -47,17 +64,17 @@ public final class CommandTimer {
     }
 }
 
-/// One `CommandTimer.slice` of measured commands, which begins when this is created.
+/// An allowance of time for measured commands, which begins when this is created.
 public struct TimeShare {
     private let timer: CommandTimer?
-    private let start: Interval
+    private let end: Interval
 
-    public init(of timer: CommandTimer?) {
+    public init(of timer: CommandTimer?, length: Interval = CommandTimer.slice) {
         self.timer = timer
-        start = timer?.total ?? Interval(nanoseconds: 0)
+        end = (timer?.total ?? Interval(nanoseconds: 0)) + length
     }
 
-    public var isUsedUp: Bool { timer.map { $0.total - start > CommandTimer.slice } ?? false }
+    public var isUsedUp: Bool { timer.map { $0.total > end } ?? false }
 }
 
 /// A kind of command whose time is estimated: the checksum of its name, or of the script, digest or function that it runs. It is the

@@ -20,7 +20,7 @@ extension Keyspace {
     }
 
     /// An empty keyspace with the settings and the time of this one.
-    func makeSibling(for ranges: [SlotRange]) -> Keyspace {
+    public func makeSibling(for ranges: [SlotRange]) -> Keyspace {
         var sibling = Keyspace(ranges: ranges, hash: order, limits: limits, isOrdered: isOrdered)
         sibling.register(extensions)
         sibling.tier = tier

@@ -25,12 +25,6 @@ public struct EtcdCommand: AsyncParsableCommand, Sendable {
     @Flag(help: "End when standard input is closed: the node has ended.")
     var endWithInput = false
 
-    @Flag(
-        help:
-            "Assume protected-mode no if the node does not let its default user read that directive."
-    )
-    var unprotected = false
-
     @Option(help: "Milliseconds between progress notifications to the watchers that ask for them.")
     var progressInterval: Int64 = 600_000
 
@@ -54,7 +48,6 @@ public struct EtcdCommand: AsyncParsableCommand, Sendable {
         logger[metadataKey: "node"] = nodeName.map { .string($0) }
         defer { GatewayLog.flush() }
         let certificate = try Certificate(tls, protocols: Server.protocols, logger)
-        let door = try door(certificate)
         let name = try NodeAddress(node)
         let address = try SocketAddress.makeAddressResolvingHost(name.host, port: name.port)
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
@@ -65,22 +58,10 @@ public struct EtcdCommand: AsyncParsableCommand, Sendable {
             let flusher = Flusher(loop)
             FrontEnd(
                 self, Node(address, secret: secret, tls.nodeTls ? certificate : nil, flusher),
-                Server(flusher, certificate: tls.https ? certificate : nil),
-                ProtectedMode(door, loop), logger
+                Server(flusher, certificate: tls.https ? certificate : nil), logger
             ).tick()
         }
         // Nothing is kept here. Clients resume their streams elsewhere, and a successor may be waiting for the ports.
         for await _ in signals { break }
-    }
-
-    private func door(_ certificate: Certificate?) throws -> NodeDoor {
-        var settings = SkeinClient.Configuration()
-        settings.tls = tls.nodeTls ? certificate?.client : nil
-        settings.discoversNodes = false
-        settings.isLoginStrict = true
-        settings.timeout = .seconds(2)
-        return NodeDoor(
-            node: try SkeinClient(nodes: [node], configuration: settings),
-            isUnprotected: unprotected)
     }
 }

@@ -19,6 +19,9 @@ final class FrontEnd {
     private let server: Server
     private let router: Router
     private let sessions = Sessions()
+    private let limits = SharedLimits()
+    /// The node's `busy-limit`, from the heartbeat.
+    private var busyLimit = Limits.leaderlessTimeout
     private let logger: Logger
     private var heartbeats: NodeConnection?
     private var tenants: [String: Tenant] = [:]
@@ -29,8 +32,7 @@ final class FrontEnd {
     private var memberRefreshAt = NIODeadline.distantPast
 
     init(
-        _ options: EtcdCommand, _ node: Node, _ server: Server, _ protectedMode: ProtectedMode,
-        _ logger: Logger
+        _ options: EtcdCommand, _ node: Node, _ server: Server, _ logger: Logger
     ) {
         hosts = options.bind
         self.node = node
@@ -38,7 +40,7 @@ final class FrontEnd {
         self.logger = logger
         router = Router(
             Method.all(sessions, progressInterval: .milliseconds(options.progressInterval)),
-            sessions, protectedMode, options.tls)
+            sessions, options.tls)
     }
 
     /// Does the periodic work, from now on.
@@ -46,9 +48,10 @@ final class FrontEnd {
         let now = NIODeadline.now()
         sendHeartbeat()
         refreshMembers(now: now)
-        for tenant in tenants.values { tenant.tick(now: now) }
+        for tenant in tenants.values { tenant.tick(now: now, busyLimit: busyLimit) }
         sessions.tick(now: now)
         server.expire(now: now)
+        for listener in listeners.values { listener.expire() }
         node.after(Limits.tick, tick)
     }
 
@@ -88,11 +91,12 @@ final class FrontEnd {
     }
 
     private func adopt(_ heartbeat: Fields) throws {
-        node.busyLimit = max(Limits.leaderlessTimeout, .milliseconds(try heartbeat.integer(4)))
+        busyLimit = max(Limits.leaderlessTimeout, .milliseconds(try heartbeat.integer(4)))
+        router.isProtected = try heartbeat.integer(5) != 0
         var wanted: [Port: Tenant] = [:]
         for row in try heartbeat.rows(3) {
             let name = try row.text(0)
-            let tenant = tenants[name] ?? Tenant(name: name, node)
+            let tenant = tenants[name] ?? Tenant(name: name, node, limits)
             tenants[name] = tenant
             try tenant.update(
                 cluster: heartbeat.unsigned(0), member: heartbeat.unsigned(1),

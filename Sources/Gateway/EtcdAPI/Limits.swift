@@ -1,4 +1,13 @@
 internal import NIOCore
+internal import RPC
+
+/// The limits that all tenants share.
+struct SharedLimits {
+    let sessions = SharedLimit(Limits.sessionsMax)
+    let logins = SharedLimit(Limits.loginsMax), passwordLogins = SharedLimit(Limits.loginsMax)
+    let nodeConnections = SharedLimit(Limits.nodeConnectionsMax)
+    let commandBytes = SharedLimit(Limits.commandBytesMax)
+}
 
 enum Limits {
     /// The operations of a transaction's branch, and the size of a write, as in etcd.
@@ -11,12 +20,12 @@ enum Limits {
     /// How often a long read of the current revision starts over because a compaction has passed it. Then it fails as compacted.
     static let restartsMax = 3
 
-    /// A further login replaces the session that has been idle longest, or else is refused.
+    /// A further login replaces the tenant's session that has been idle longest, or else is refused.
     static let sessionsMax = 2000
     /// Logins that the node has not yet decided, from one address and from all. Further ones are refused.
     static let loginsPerAddressMax = 256
     static let loginsMax = 1024
-    /// Half of the node's default `maxclients`. Beyond it, calls that need another one fail.
+    /// The node takes a few more, beside `maxclients`. Beyond it, calls that need another one fail.
     static let nodeConnectionsMax = 5000
     static let idleTimeout = TimeAmount.seconds(15)
     /// The commands without a reply on one connection, and their size on all. Further ones are refused.

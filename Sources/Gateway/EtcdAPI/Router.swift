@@ -7,14 +7,14 @@ final class Router {
 
     private var byGRPCPath: [String: Method] = [:], byJSONPath: [String: Method] = [:]
     private let sessions: Sessions
-    private let protectedMode: ProtectedMode
+    /// Whether the node's `protected-mode` refuses callers from other machines, according to the last heartbeat.
+    var isProtected = true
     private let certificates: (areRequired: Bool, nameUsers: Bool)
 
     init(
-        _ methods: [Method], _ sessions: Sessions, _ protectedMode: ProtectedMode, _ tls: TLSOptions
+        _ methods: [Method], _ sessions: Sessions, _ tls: TLSOptions
     ) {
         self.sessions = sessions
-        self.protectedMode = protectedMode
         certificates = tls.callers
         for method in methods {
             byGRPCPath["/" + method.name] = method
@@ -30,32 +30,34 @@ final class Router {
             throw Status(.permissionDenied, "skein: requests of web pages are refused")
         }
         if !call.head.isGRPC, Self.path(of: call) == "/metrics" {
-            return try admit(call) { try tenant.metrics.serve(call, tenant) }
+            try admit(call)
+            return try tenant.metrics.serve(call, tenant)
         }
         guard let method = try method(of: call, tenant) else { return }
         call.isStreaming = method.kind != .unary
         tenant.metrics.count(call, of: method)
-        try admit(call) { [self] in
-            if call.head.requiresLeader, tenant.isLeaderless { throw Status.noLeader }
-            switch method.handler {
-            case .open(let handle): try handle(call, tenant)
-            case .loggedIn(let handle):
-                try sessions.find(identity(of: call), in: tenant, for: call) { result in
-                    let session = try result.get()
-                    call.trust()
-                    if call.isStreaming { session.keep(for: call) }
-                    handle(Context(call: call, session: session))
-                }
+        try admit(call)
+        if call.head.requiresLeader, tenant.isLeaderless { throw Status.noLeader }
+        switch method.handler {
+        case .open(let handle): try handle(call, tenant)
+        case .loggedIn(let handle):
+            try sessions.find(identity(of: call), in: tenant, for: call) { result in
+                let session = try result.get()
+                call.trust()
+                if call.isStreaming { session.keep(for: call) }
+                handle(Context(call: call, session: session))
             }
         }
     }
 
-    private func admit(_ call: Call, then next: @escaping () throws -> Void) throws {
+    private func admit(_ call: Call) throws {
         guard call.peer.hasCertificate || !certificates.areRequired else {
             throw Status(
                 .permissionDenied, "skein: a client certificate is required (tls-auth-clients)")
         }
-        try protectedMode.admit(call, then: next)
+        guard !isProtected || call.address.isLoopback else {
+            throw Status(.permissionDenied, NodeDoor.refusal)
+        }
     }
 
     /// Without the query.
@@ -86,4 +88,9 @@ final class Router {
         return Identity(
             address: call.address, proof: name.map { .certificate(name: $0) } ?? .nothing)
     }
+}
+
+extension Call {
+    /// A proxy on this machine must not make its callers local.
+    var address: IPAddress { head.isProxied && peer.address.isLoopback ? .unknown : peer.address }
 }

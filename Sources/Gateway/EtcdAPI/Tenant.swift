@@ -25,10 +25,16 @@ final class Tenant {
     private var feeds: [[UInt8]: FeedReader] = [:]
     let members = SharedCommand("MEMBERS"), health = SharedCommand("HEALTH")
     let metrics = Metrics()
+    let sessions: SharedLimit.Share
+    /// Passwords have a limit of their own, because throttled guesses stay long, and must not lock out tokens and certificates.
+    let logins, passwordLogins: PendingLogins
 
-    init(name: String, _ node: Node) {
+    init(name: String, _ node: Node, _ limits: SharedLimits) {
         self.name = name
-        self.node = node
+        self.node = node.sharing(limits)
+        sessions = SharedLimit.Share(of: limits.sessions)
+        logins = PendingLogins(within: limits.logins)
+        passwordLogins = PendingLogins(within: limits.passwordLogins)
     }
 
     func update(cluster: UInt64, member: UInt64, group: Int64, leader: UInt64) {
@@ -40,8 +46,9 @@ final class Tenant {
         if leader != 0, exchange(&lastLeader, with: leader) != leader { metrics.leaderChanges += 1 }
     }
 
-    func tick(now: NIODeadline) {
-        if now - heardAt > node.busyLimit { (isUnresponsive, isLeaderless) = (true, true) }
+    /// - Parameter busyLimit: for how long the node may be silent.
+    func tick(now: NIODeadline, busyLimit: TimeAmount) {
+        if now - heardAt > busyLimit { (isUnresponsive, isLeaderless) = (true, true) }
         feeds = feeds.filter { $0.value.tick() }
     }
 

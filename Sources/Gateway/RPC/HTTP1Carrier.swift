@@ -62,7 +62,7 @@ final class HTTP1Carrier: ChannelDuplexHandler, Carrier, Flushable {
             write(.head(HTTPResponseHead(version: .http1_1, status: .continue)))
             context.flush()
         }
-        let call = Call(head, from: peer, on: self, listener.server.budget)
+        let call = Call(head, from: peer, on: self, listener.budget)
         current = (call, request)
         listener.begin(call)
     }

@@ -115,7 +115,7 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
         }
         var head = CallHead()
         for (name, value, _) in headers { head.add(name, value) }
-        let call = Call(head, from: peer, stream: stream, on: self, listener.server.budget)
+        let call = Call(head, from: peer, stream: stream, on: self, listener.budget)
         calls[stream] = call
         listener.begin(call)
     }

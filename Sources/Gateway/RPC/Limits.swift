@@ -1,7 +1,7 @@
 internal import NIOCore
 
 enum Limits {
-    /// Of all ports together. A further one replaces the oldest that has had no login, or else is closed.
+    /// Of all ports together. A further one replaces its port's oldest that has had no login, or else is closed.
     static let connectionsMax = 10_000
     /// A connection must have shown its protocol by then.
     static let handshakeTimeout = TimeAmount.seconds(10)

@@ -4,18 +4,19 @@ public import NIOCore
 internal import NIOPosix
 internal import NIOSSL
 
-/// Serves gRPC and JSON on any number of ports, on one event loop. Its limits hold for all of them together.
+/// Serves gRPC and JSON on any number of ports, on one event loop. The ports share its limits (`SharedLimit`).
 public final class Server {
     /// For ALPN.
     public static let protocols = ["h2", "http/1.1"]
 
     let flusher: Flusher
-    let budget = Budget()
+    fileprivate let bufferLimit = SharedLimit(Limits.bufferedBytesMax)
+    fileprivate let connectionLimit = SharedLimit(Limits.connectionsMax)
+    fileprivate let untrustedCallLimit = SharedLimit(Limits.untrustedCallsMax)
     private let certificate: Certificate?
     /// By the order of their arrival.
     fileprivate var connections: [Int: Connection] = [:]
     private var accepted = 0
-    fileprivate var untrustedCalls = CircularBuffer<Call>()
 
     /// - Parameter certificate: nil for plain text.
     public init(_ flusher: Flusher, certificate: Certificate?) {
@@ -26,12 +27,13 @@ public final class Server {
     /// Enforces all deadlines. Call it a few times per second: that is cheaper than a timer for each call.
     public func expire(now: NIODeadline) {
         for connection in connections.values { connection.expire(now: now) }
-        untrustedCalls.removeAll { $0.hasEnded || $0.isTrusted }
     }
 
     fileprivate func accept(_ channel: any Channel, for listener: Listener) throws {
-        if connections.count >= Limits.connectionsMax {
-            let oldest = connections.lazy.filter { !$0.value.peer.isTrusted }.map(\.key).min()
+        if !listener.connections.hasCapacity() {
+            let oldest = connections.lazy
+                .filter { $0.value.listener === listener && !$0.value.peer.isTrusted }.map(\.key)
+                .min()
             guard let oldest else { throw Status.overloaded }
             connections.removeValue(forKey: oldest)?.close()
         }
@@ -43,8 +45,10 @@ public final class Server {
         try pipeline.addHandler(connection)
         accepted += 1
         connections[accepted] = connection
+        listener.connections.used += 1
         channel.closeFuture.assumeIsolated().whenComplete { [self, accepted] _ in
             connections[accepted] = nil
+            listener.connections.used -= 1
         }
     }
 }
@@ -52,6 +56,13 @@ public final class Server {
 /// One listening socket.
 public final class Listener {
     let server: Server
+    let budget: Budget
+    fileprivate let connections: SharedLimit.Share
+    private let untrustedShare: SharedLimit.Share
+    /// Oldest first. Some may have ended or logged in since.
+    private var untrustedCalls = CircularBuffer<Call>() {
+        didSet { untrustedShare.used = untrustedCalls.count }
+    }
     private let serve: (Call) -> Void
     private var channel: (any Channel)?
     private var isClosed = false
@@ -60,7 +71,13 @@ public final class Listener {
     public init(_ server: Server, serve: @escaping (Call) -> Void) {
         self.server = server
         self.serve = serve
+        budget = Budget(within: server.bufferLimit)
+        connections = SharedLimit.Share(of: server.connectionLimit)
+        untrustedShare = SharedLimit.Share(of: server.untrustedCallLimit)
     }
+
+    /// Releases the calls that have ended. Call it with `Server.expire`.
+    public func expire() { untrustedCalls.removeAll { $0.hasEnded || $0.isTrusted } }
 
     public func bind(host: String, port: Int, failed: @escaping (any Error) -> Void) {
         let loop = server.flusher.loop
@@ -91,6 +108,7 @@ public final class Listener {
     public func close() {
         isClosed = true
         channel.take()?.close(promise: nil)
+        untrustedCalls.removeAll()
         for connection in server.connections.values where connection.listener === self {
             connection.close()
         }
@@ -102,9 +120,9 @@ public final class Listener {
         }
         serve(call)
         guard !call.isTrusted, !call.hasEnded else { return }
-        server.untrustedCalls.append(call)
-        guard server.untrustedCalls.count > Limits.untrustedCallsMax else { return }
-        let oldest = server.untrustedCalls.removeFirst()
+        untrustedCalls.append(call)
+        guard !untrustedShare.hasCapacity(for: 0) else { return }
+        let oldest = untrustedCalls.removeFirst()
         if !oldest.isTrusted { oldest.end(.overloaded) }
     }
 }

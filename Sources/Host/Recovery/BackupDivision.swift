@@ -16,7 +16,7 @@ public struct BackupDivision {
 
     /// The backup's map with the new groups.
     public let map: BackupMap
-    /// The backup's snapshots of the groups with keys, in the order in which they must be loaded.
+    /// The backup's snapshots of the data groups, in the order in which they must be loaded.
     public let sources: [SnapshotID]
     /// The snapshots of the new groups.
     public let snapshots: [SnapshotID]
@@ -31,7 +31,8 @@ public struct BackupDivision {
             throw .unusable("a backup can be divided into 1 to \(Self.groupsMax) groups")
         }
         let old = backup.map
-        sources = old.groups.compactMap { group in found.first { $0.group.raw == group.id } }
+        let ordered = Array(old.tenantGroups) + old.keyGroups
+        sources = ordered.compactMap { group in found.first { $0.group.raw == group.id } }
         guard sources.count == old.groups.count else {
             throw .unusable("the backup lacks the snapshot of a group")
         }
@@ -54,7 +55,7 @@ public struct BackupDivision {
         let index = sources.map(\.index).max() ?? 0
         let term = sources.map(\.term).max() ?? 0
         snapshots = groups.map { SnapshotID(group: GroupID($0.id), index: index, term: term) }
-        states = Redivision(of: old.groups, seed: old.hashSeed)
+        states = Redivision(of: ordered, seed: old.hashSeed)
     }
 
     /// Lets the values wait in a tier instead of in memory. Call this before anything is loaded.

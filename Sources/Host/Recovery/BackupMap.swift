@@ -14,13 +14,13 @@ public struct BackupMap: Sendable {
     }
     /// The cluster's protocol version. Only a program that supports it can restore the backup.
     public var clusterVersion: UInt32 { map.clusterVersion }
-    /// The groups that hold keys, ascending.
+    /// The groups that hold keys or tenants, ascending.
     public var groups: [UInt32] { map.groups.map(\.id).sorted() }
     /// Whether a split or a merge has made a group that may not have its keys yet.
     public var hasNewGroups: Bool { map.groups.contains { $0.parent != nil } }
 
     /// The slots of a group as text, such as `0-16383`; nil for the system group, which has none.
     public func slots(of group: UInt32) -> String? {
-        map.group(group).map { "\($0.slots.first.raw)-\($0.slots.last.raw)" }
+        map.group(group)?.slots.text
     }
 }

@@ -3,6 +3,7 @@ internal import Cluster
 internal import NodeCore
 internal import PeerProtocol
 internal import Raft
+internal import Replication
 internal import Snapshot
 public import WAL
 
@@ -262,7 +263,8 @@ extension ClusterRecovery.Plan {
     fileprivate mutating func findSplitChildren(in directory: RemainingDirectory) throws {
         guard groups.contains(where: { $0.end == 0 }) else { return }
         for replica in groups.dropFirst().compactMap({ directory.replica(of: $0.id) }) {
-            for (child, _, birth) in try directory.splits(of: replica) {
+            for (split, birth) in try directory.splits(of: replica) {
+                let child = split.group
                 guard let at = groups.firstIndex(where: { $0.id == child && $0.end == 0 })
                 else { continue }
                 // The split gives it a state, as a snapshot would.

@@ -102,7 +102,7 @@ public struct CommandSkip {
                 "this node has executed the command, and has merged its group into \(child) since. Check the numbers. \(Self.lastResort)"
             )
         }
-        for split in try replay.map(directory.splits) ?? []
+        for split in try replay.map(directory.splits)?.map(\.split) ?? []
         where snapshots.contains(where: { $0.group == split.group }) {
             throw ClusterRecoveryError.unusable(
                 "this node has executed the command, and has split \(split.group) off since. Check the numbers. \(Self.lastResort)"

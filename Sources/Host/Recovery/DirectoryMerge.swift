@@ -3,6 +3,7 @@ internal import Cluster
 internal import NodeCore
 internal import Raft
 internal import Replication
+internal import Slots
 public import Snapshot
 public import WAL
 
@@ -92,7 +93,7 @@ public struct DirectoryMerge {
         guard !lost.isEmpty else { return }
         let map = plan.map
         let usable = choices.filter {
-            map.group($0.group.raw) != nil
+            map.group($0.group.raw)?.slots.holdsTenants == false
                 && ($0.replica.snapshot != nil || $0.replica.start.index == 0)
         }
         guard
@@ -122,8 +123,11 @@ public struct DirectoryMerge {
                 .begin(
                     SnapshotHeader(
                         id: id, clusterHigh: map.clusterID.high, clusterLow: map.clusterID.low)))
-            try state.emptySibling(id.group, slots: group.slots, seed: map.hashSeed)
-                .writeImage(chunkBytes: SnapshotLimits.chunkBytes) { try execute(.chunk(id, $0)) }
+            try state.emptySibling(
+                id.group, slots: group.slots, tenantGroups: map.tenantGroups.map(\.slots),
+                seed: map.hashSeed
+            )
+            .writeImage(chunkBytes: SnapshotLimits.chunkBytes) { try execute(.chunk(id, $0)) }
             try execute(.finish(id))
         }
     }

@@ -76,15 +76,26 @@ struct InterruptedMerges {
     }
 
     /// As `skein restore --slots` takes them.
-    var lostSlots: String {
-        lost.map { "\($0.slots.first.raw)-\($0.slots.last.raw)" }.joined(separator: ",")
+    private var lostSlots: String {
+        lost.filter { !$0.slots.holdsTenants }.map(\.slots.text).joined(separator: ",")
+    }
+
+    private var lostTenants: String? {
+        let groups = lost.filter(\.slots.holdsTenants).map { "\(GroupID($0.id))" }
+        return groups.isEmpty ? nil : "etcd tenants of \(groups.joined(separator: ", "))"
+    }
+
+    /// What `lost` held, in words.
+    var lostContents: String {
+        [lostSlots.isEmpty ? nil : "keys of the slots \(lostSlots)", lostTenants]
+            .compactMap { $0.map { "the \($0)" } }.joined(separator: " and ")
     }
 
     /// Lines for the operator on what may be lost.
     var losses: [String] {
         let slots =
-            "  ALL keys and etcd tenants of the slots \(lostSlots), and any part of a command over several groups that was in progress. To bring older keys back from an archive: skein restore --archive URL --keys '*' --slots \(lostSlots) --into HOST"
-        return (lost.isEmpty ? [] : [slots])
+            "  ALL keys of the slots \(lostSlots), their etcd tenants unless those have a group of their own, and any part of a command over several groups that was in progress. To bring older keys back from an archive: skein restore --archive URL --keys '*' --slots \(lostSlots) --into HOST"
+        return (lostSlots.isEmpty ? [] : [slots]) + (lostTenants.map { ["  ALL \($0)"] } ?? [])
             + undone.sorted().map {
                 "  any writes to \(GroupID($0)): the merge that makes it had not finished here, and is undone"
             }

@@ -10,8 +10,8 @@ public import WAL
 /// The directory of a stopped node, from which a recovery takes groups, or in which `CommandSkip` looks for a
 /// command. It is only read.
 public final class RemainingDirectory {
-    /// Reads a snapshot of this directory to its end, and returns `SnapshotContents.lastSlot`.
-    public typealias SlotReader = (SnapshotID, BackupMap) throws -> UInt16?
+    /// Reads a snapshot of this directory to its end, and returns `SnapshotContents.slots`.
+    public typealias SlotReader = (SnapshotID, BackupMap) throws -> RemainingSlots?
 
     /// What the directory has of one group: its newest snapshot, and the entries that follow that.
     struct Replica {
@@ -47,7 +47,7 @@ public final class RemainingDirectory {
     let history: NodeHistory
     /// It may lack entries that it has acknowledged.
     let hasGaps: Bool
-    let lastSlot: SlotReader
+    let readSlots: SlotReader
     let snapshots: [SnapshotSummary]
 
     private let groups: [RecoveredGroup]
@@ -62,7 +62,7 @@ public final class RemainingDirectory {
     ///   - snapshots: those that were read and found intact.
     public init(
         _ log: inout RecoveredLog, in files: any WALSource, snapshots: [SnapshotSummary],
-        lastSlot: @escaping SlotReader
+        readSlots: @escaping SlotReader
     ) throws(ClusterRecoveryError) {
         let owner = try DirectoryOwner(log.nodeRecords)
         history = owner.history
@@ -73,7 +73,7 @@ public final class RemainingDirectory {
             || history.running?.mayLackEntries(on: 0) == true
         self.snapshots = snapshots.filter(owner.isOwn)
         self.files = files
-        self.lastSlot = lastSlot
+        self.readSlots = readSlots
         groups = log.groups
         index = log.takeWriter()
     }
@@ -184,16 +184,16 @@ public final class RemainingDirectory {
         return InterruptedMerges(in: map, retirements, replica: replica(of:))
     }
 
-    /// The entries of a replica that split it, with the new group and its first slot.
-    func splits(of replica: Replica) throws -> [(group: GroupID, slot: HashSlot, at: EntryPlace)] {
-        var splits: [(group: GroupID, slot: HashSlot, at: EntryPlace)] = []
+    /// The entries of a replica that split it.
+    func splits(of replica: Replica) throws -> [(split: SplitPayload, at: EntryPlace)] {
+        var splits: [(split: SplitPayload, at: EntryPlace)] = []
         try readEntries(of: replica) { records, _ in
             var entries = EntryRecords(records)
             while let entry = try entries.next() {
                 guard entry.kind == .split else { continue }
                 let split = try SplitPayload(decoding: entry.payload)
                 splits.append(
-                    (split.group, split.slot, EntryPlace(term: entry.term, index: entry.index)))
+                    (split, EntryPlace(term: entry.term, index: entry.index)))
             }
         }
         return splits

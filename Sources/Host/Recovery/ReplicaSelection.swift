@@ -1,5 +1,6 @@
 internal import Cluster
 internal import Raft
+internal import Replication
 internal import Slots
 internal import Snapshot
 
@@ -54,8 +55,8 @@ struct ReplicaSelection {
     /// The groups that a chosen entry creates, with the group that has the entry.
     private var births: [GroupID: (part: Part, parent: GroupID)] = [:]
     private var retirements = InterruptedMerges.Retirements()
-    /// The last slot of each group after its chosen entries.
-    private var lastSlots: [GroupID: UInt16] = [:]
+    /// The slots of each group after its chosen entries.
+    private var remaining: [GroupID: RemainingSlots] = [:]
 
     /// Reads all that it chooses, and throws what that throws.
     init(from directories: [RemainingDirectory], by map: ClusterMap) throws {
@@ -77,14 +78,16 @@ struct ReplicaSelection {
         var unborn: Set<UInt32> = []
         for group in merges.allGroups where !unborn.contains(group.id) {
             let id = GroupID(group.id)
-            guard let choice = choices[id], let last = lastSlots[id],
+            guard let choice = choices[id], let slots = remaining[id],
                 hasState(choice, beside: taken)
             else {
                 missing.append(id)
                 continue
             }
             taken.append(choice)
-            if let child = map.groups.first(where: { $0.parent == group.id && $0.merge == nil }),
+            let last = slots.last
+            if let child = try unbornTenantGroup(of: group, slots, choice) { unborn.insert(child) }
+            if let child = map.keyGroups.first(where: { $0.parent == group.id && $0.merge == nil }),
                 last == child.slots.last.raw
             {
                 // The new cluster finishes this split.
@@ -96,17 +99,37 @@ struct ReplicaSelection {
             }
         }
         guard !missing.isEmpty else { return (taken, merges) }
-        let mayLose = taken.count > 1 && merges.lose(missing)
+        let hasKeys = taken.contains {
+            map.group($0.group.raw)?.slots.holdsTenants != true && $0.group != .system
+        }
+        let mayLose = hasKeys && merges.lose(missing)
         guard acceptsLoss, mayLose else {
             let offer =
                 mayLose
-                ? ". --without-lost-slots recovers all keys but those of the slots \(merges.lostSlots)"
+                ? ". --without-lost-slots recovers everything but \(merges.lostContents)"
                 : ""
             throw .unusable(
                 "none of these directories holds \(missing.map { "\($0)" }.joined(separator: ", ")). Add another directory, or restore a backup\(offer)"
             )
         }
         return (taken, merges)
+    }
+
+    /// The tenant group that the new cluster still has to split off a group; nil if there is none. Throws if the group and the map
+    /// disagree about any other, because a tenant would have two homes or none.
+    private func unbornTenantGroup(
+        of group: ClusterMap.Group, _ slots: RemainingSlots, _ choice: Choice
+    ) throws(ClusterRecoveryError) -> UInt32? {
+        let children = map.tenantGroups.filter { group.slots.contains($0.slots.first) }
+        let missed = children.filter { !slots.movedTenants.contains($0.slots) }
+        let areKnown = slots.movedTenants.filter { group.slots.contains($0.first) }
+            .allSatisfy(children.map(\.slots).contains)
+        guard areKnown, missed.allSatisfy({ $0.parent == group.id }) else {
+            throw .unusable(
+                "the newest log of \(choice.group), that of \(directories[choice.base.source].member.name), and the newest map disagree about the groups of etcd tenants: one of them has missed a split. Add another directory, or restore a backup"
+            )
+        }
+        return missed.first?.id
     }
 
     /// False if the group would have to be split off one that is dropped.
@@ -127,21 +150,34 @@ struct ReplicaSelection {
         }
         guard let choice = Self.newest(id, in: directories, birth: births[id]?.part) else { return }
         choices[id] = choice
-        var last =
+        var slots =
             try choice.replica.snapshot.flatMap {
-                try directories[choice.base.source].lastSlot($0.id, BackupMap(map: map))
-            } ?? group.slotsAtBirth.last.raw
+                try directories[choice.base.source].readSlots($0.id, BackupMap(map: map))
+            } ?? inheritedSlots(of: group)
         for part in choice.parts {
             let directory = directories[part.source]
-            for split in try directory.splits(of: part.replica) where split.slot.raw <= last {
-                last = split.slot.raw - 1
-                noteBirth(of: split.group, at: split.at, in: part)
+            for (split, place) in try directory.splits(of: part.replica) {
+                if let tenants = split.tenants {
+                    guard !slots.movedTenants.contains(tenants) else { continue }
+                    slots.movedTenants.append(tenants)
+                } else {
+                    guard split.slot.raw <= slots.last else { continue }
+                    slots.last = split.slot.raw - 1
+                }
+                noteBirth(of: split.group, at: place, in: part)
             }
             if retirements[id] == nil {
                 retirements[id] = try directory.retirement(of: part.replica)
             }
         }
-        lastSlots[id] = last
+        remaining[id] = slots
+    }
+
+    /// The slots of a group before its first entry. Older tenant groups were split off its ancestors.
+    private func inheritedSlots(of group: ClusterMap.Group) -> RemainingSlots {
+        RemainingSlots(
+            last: group.slotsAtBirth.last.raw,
+            movedTenants: map.tenantGroups.filter { $0.id < group.id }.map(\.slots))
     }
 
     private mutating func noteBirth(

@@ -26,8 +26,12 @@ public struct SnapshotContents: ~Copyable {
 
     /// Keys read so far, in all databases and parts.
     public var keys: Int { loader.keysLoaded + state.context.keyspace.partsKeyCount }
-    /// The last of the group's slots, once all is read; nil for the system group.
-    public var lastSlot: UInt16? { state.slots?.last.raw }
+    /// Once all is read; nil for the system group.
+    public var slots: RemainingSlots? {
+        state.slots.map {
+            RemainingSlots(last: $0.last.raw, movedTenants: state.context.movedTenants)
+        }
+    }
     /// The log time of the state, in milliseconds since 1970; 0 if no entry had a time yet.
     public var logTime: Int64 { state.context.keyspace.logTime }
 
@@ -70,7 +74,7 @@ public struct SnapshotContents: ~Copyable {
                 export.converter.defers = nil
                 state.drainKeys(into: export.converter)
             }
-            export?.write(librariesOf: state.context)
+            if !state.holdsTenants { export?.write(librariesOf: state.context) }
             return nil
         }
         guard let genesis = state.map else {
@@ -80,4 +84,11 @@ public struct SnapshotContents: ~Copyable {
             return BackupMap(map: try ClusterMap(decoding: genesis.span))
         } catch { throw Failure(description: "the cluster's map: \(error)") }
     }
+}
+
+/// What splits have left of a group's slots.
+public struct RemainingSlots: Sendable {
+    var last: UInt16
+    /// See `CommandContext.movedTenants`.
+    var movedTenants: [SlotRange] = []
 }

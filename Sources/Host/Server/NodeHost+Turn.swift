@@ -16,7 +16,7 @@ extension NodeHost {
     func endTurn(maySyncInline: Bool = false) {
         var now = SystemClock.reading()
         loop.resumeReads()
-        liveness.stampLoop(now: now.boot)
+        liveness.stampLoop(now: now.boot, servesTenants: engine.hasFrontEnd)
         // Do the rest of the last turn's work here, where reads may still be served.
         if engine.hasMoreWork || now.boot >= engine.nextDeadline {
             engine.tick(now: now)

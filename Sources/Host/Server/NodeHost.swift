@@ -156,7 +156,7 @@ public final class NodeHost {
         frontEnds = FrontEnds(
             program: facts.programBeside("skein-gateway"), addresses: addresses,
             token: secrets.gatewayToken, log)
-        try frontEnds?.follow(engine.configuration)
+        try frontEnds?.follow(engine.configuration, clients)
     }
 
     /// Asks to be taken into a cluster if `join` names members.
@@ -326,9 +326,7 @@ public final class NodeHost {
                 )
             }
         }
-        do { try frontEnds?.follow(engine.configuration) } catch {
-            say(.warning, "gateway-not-started error=\"\(error)\"")
-        }
+        arrangeFrontEnds()
         do {
             try archiver?.follow(
                 engine.configuration, isHost: engine.hostsArchiver, engine.watchdogs.archiver)
@@ -362,9 +360,17 @@ public final class NodeHost {
             .map(\.name)
         tellReserve(isWhole: reserve.isWhole)
         engine.update(facts, now: SystemClock.reading())
+        let (heardAt, limit) = (engine.frontEndHeardAt, engine.configuration.busyLimit)
+        if frontEnds?.killIfSilent(heardAt: heardAt, limit: limit) == true { arrangeFrontEnds() }
         saveHistory(isLast: false)
         sink.level = .init(engine.configuration.loglevel)
         sink.role = engine.leadsKeys ? "M" : engine.hasReplicas ? "S" : "X"
+    }
+
+    private func arrangeFrontEnds() {
+        do { try frontEnds?.follow(engine.configuration, clients) } catch {
+            say(.warning, "gateway-not-started error=\"\(error)\"")
+        }
     }
 
     /// Logs when the reserve is gone and when it is whole again, but not while it is being

@@ -259,13 +259,18 @@ extension NodeHost {
         _ configuration: Configuration, _ log: Logger
     ) -> Configuration {
         var configuration = configuration
+        let frontEnd =
+            configuration.etcd.listeners.isEmpty ? 0 : EngineLimits.frontEndConnectionsMax
         switch DescriptorLimit.ensureCapacity(
-            forClients: configuration.maxclients, ioThreads: IOThreadPolicy(configuration).threads,
+            forClients: configuration.maxclients + frontEnd,
+            ioThreads: IOThreadPolicy(configuration).threads,
             engine: configuration.storage.engine)
         {
         case .sufficient: break
         case .raised(let files): log.info("open-files-raised limit=\(files)")
-        case .insufficient(let files, let clients):
+        case .insufficient(let files, let connections):
+            let clients = connections - min(frontEnd, connections / 4)
+            guard clients < configuration.maxclients else { break }
             log.warning(
                 """
                 open-files-limited limit=\(files) maxclients=\(clients) \

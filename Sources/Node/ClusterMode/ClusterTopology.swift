@@ -81,7 +81,7 @@ public struct ClusterTopology {
             return
         }
         self.own = own
-        let groups = context.map!.groups.map {
+        let groups = context.map!.keyGroups.map {
             (id: GroupID($0.id), slots: $0.slots, parent: $0.parent.map { GroupID($0) })
         }
         let holders = groups.map { replicas.servers(of: $0.id, context) }

@@ -45,7 +45,7 @@ public struct SentinelView {
                 distance: context.listingDistance(to: NodeID($0.id)))
         }
         ownAt = own
-        let leader = map.groups.first.flatMap { group in
+        let leader = map.keyGroups.first.flatMap { group in
             replicas.leader(of: GroupID(group.id), context)
                 ?? group.parent.flatMap { replicas.leader(of: GroupID($0), context) }
         }

@@ -10,17 +10,25 @@ extension Engine {
     /// Accepts a client connection. Returns nil when there are `maxclients` already: the host then replies
     /// `-ERR max number of clients reached` and closes the connection.
     ///
-    /// - Parameter isInClusterMode: whether the client connected to `redirect-port`.
+    /// - Parameters:
+    ///   - isInClusterMode: whether the client connected to `redirect-port`.
+    ///   - isFrontEnd: whether it connected to the etcd front end's port, which has a limit of its own.
     public mutating func open(
         address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
-        isSecure: Bool = false,
+        isSecure: Bool = false, isFrontEnd: Bool = false,
         now: ClockReading
     ) -> SessionID? {
         context.now = now
         return clients.open(
             address: address, local: local, descriptor: descriptor,
-            isInClusterMode: isInClusterMode, isSecure: isSecure, &context)
+            isInClusterMode: isInClusterMode, isSecure: isSecure, isFrontEnd: isFrontEnd, &context)
     }
+
+    /// Whether the etcd front end is connected.
+    public var hasFrontEnd: Bool { clients.frontEndCount > 0 }
+
+    /// When it has last sent a command; nil if it is not connected.
+    public var frontEndHeardAt: Instant? { clients.frontEndHeardAt }
 
     /// Whether clients need no login, so that `protected-mode` applies.
     public var admitsAnonymous: Bool { context.access.users.anonymous != nil }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Commands
 internal import Groups
 internal import Membership
@@ -177,6 +178,7 @@ extension Engine {
     /// Makes the routes and the replicas match the map, if there is one.
     mutating func arrangeGroups() {
         guard let map = membership.map else { return }
+        if !map.tenantGroups.isEmpty { context.timer?.beginSharing() }
         router.arrange(by: map, context)
         groups.arrange(by: map, &peers, &context)
         handleGroupEvents()

@@ -36,7 +36,9 @@ extension Engine {
 
     /// Whether this node leads a data group.
     public var leadsKeys: Bool {
-        groups.replicas.ids.data.contains { groups.replicas[$0].isLeader }
+        groups.replicas.ids.data.contains {
+            groups.replicas[$0].isLeader && !groups.replicas[$0].state.holdsTenants
+        }
     }
 
     /// The number of data groups whose local replicas are not quiescent.
@@ -145,6 +147,8 @@ extension Engine {
         public var slots: ClosedRange<UInt16>?
         /// It has given up these slots in a merge.
         public var isRetired: Bool
+        /// Whether it is in the middle of a script or of an entry.
+        public var isBetweenStates: Bool
         /// The bytes of memory that its keys take, with garbage.
         public var keyBytes: Int
         /// The last entry that evicts keys and that it has proposed as the current leader; 0 if there is none.
@@ -178,8 +182,10 @@ extension Engine {
                         > groups.replicas[group].core.commit,
                 hasCommittedInTerm: groups.replicas[group].core.committedInTerm,
                 slots: groups.replicas[group].state.applied == 0
+                    || groups.replicas[group].state.holdsTenants
                     ? nil : groups.replicas[group].state.slots.map { $0.first.raw...$0.last.raw },
                 isRetired: groups.replicas[group].state.isRetired,
+                isBetweenStates: groups.replicas[group].isBetweenStates,
                 keyBytes: groups.replicas[group].state.context.keyspace.memoryBytes,
                 lastEviction: groups.replicas[group].evictor.proposedIndex,
                 logBytes: groups.replicas[group].core.log.memoryBytes)

@@ -65,6 +65,7 @@ extension Engine {
         flush()
         // The later phases of a full turn may leave work for the groups, so they stay due for another turn.
         if isFull { touchActiveGroups() }
+        context.timer?.share?.endTurn()
         schedule(isFull: isFull)
         outbox.isRoutine = !isFull && outbox.hasOnlyRoutineWork
     }
@@ -190,13 +191,17 @@ extension Engine {
         let allBytes = max(0, keyBytes - garbage - images - (context.tier?.cachedBytes ?? 0))
         groups.limitReaders(usedBytes: allBytes, pendingBytes: pending, context)
         let readers = groups.readerBytes
-        let usedBytes = max(0, allBytes - readers.keys)
+        let tenants = groups.tenantBytes(context)
+        let leaving = groups.leavingTenantBytes(context)
+        let usedBytes = max(0, allBytes - readers.keys - tenants.values.reduce(leaving, +))
         let limit = context.keyBytesMax
         var memory = MemoryLimits(
             keyBytes: usedBytes, coldBytes: context.tier?.storedBytes ?? 0,
             pendingBytes: max(0, pending - readers.pending),
+            tenantGroups: context.cluster.tenantGroups.isEmpty && leaving == 0 ? nil : tenants,
+            leavingTenantBytes: leaving,
             on: .init(processBytes: processBytes, maxMemory: limit))
-        memory.readerBytes = allBytes - usedBytes + readers.pending
+        memory.readerBytes = min(allBytes, readers.keys) + readers.pending
         for at in peers.indices where !context.cluster.nonVoters.contains(peers.all[at].id) {
             memory.add(
                 peers.memory(of: at),
@@ -204,11 +209,14 @@ extension Engine {
             )
         }
         memory.divide(
-            among: groups.replicas.ids.count - 1 - groups.readerCount,
+            among: groups.replicas.ids.count - 1 - groups.readerCount - tenants.count,
             mayEvict: groups.relieveMemory(usedBytes: usedBytes, &peers, context))
-        context.capacity.memory = memory
+        let earlier = exchange(&context.capacity.memory, with: memory)
         let isFull = memory.isBeyondMaxMemory && context.hasLargerPeer
-        if exchange(&context.capacity.isAnnouncedFull, with: isFull) != isFull {
+        if exchange(&context.capacity.isAnnouncedFull, with: isFull) != isFull
+            || earlier.fullTenantGroups != memory.fullTenantGroups
+            || earlier.areKeysCrowdedOut != memory.areKeysCrowdedOut
+        {
             membership.sendHelloAgain(&peers, context)
         }
         context.capacity.refuseGrowth(
@@ -358,6 +366,7 @@ extension Engine {
         }
         deadlines.beginTurn(isFull: isFull)
         deadlines.add(clients.nextDeadline(context))
+        if let share = context.timer?.share { deadlines.add(share.deadline(now: context.now.boot)) }
         router.schedule(
             &deadlines, notBefore: clients.earliestTimeout(context),
             backpressure, groups.replicas, context)

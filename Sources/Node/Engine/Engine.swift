@@ -243,7 +243,7 @@ public struct Engine: ~Copyable {
             groups.replicas, crossGroup: router.coordinated.coordinator?.counts.commands ?? 0,
             gauges: [
                 .clients: clients.sessions.count, .memory: facts.residentBytes,
-                .dataset: groups.keyBytes(),
+                .dataset: groups.keyBytes() - groups.tenantBytes(context).values.reduce(0, +),
                 .capacity: limit > 0 ? limit : MemoryLimits.capacity(ofProcess: facts.memoryBytes),
                 // The WAL's files are preallocated, so their size says little.
                 .diskData: facts.diskDataBytes + groups.wal.heldBytes,
@@ -261,11 +261,25 @@ public struct Engine: ~Copyable {
     /// Runs the timers that are due. The host calls this when `nextDeadline` has passed.
     public mutating func tick(now: ClockReading) {
         begin(now)
+        if let share = context.timer?.share,
+            share.resume(now: now.boot, hasTenantRequests: hasTenantRequests)
+        {
+            clients.loopResumed()
+            groups.touchActive()
+        }
         peers.closePendingConnections(context)
         router.endOrphans(groups.replicas, &context)
         groups.tick(peers, context)
         groups.replicas.withIntake { clients.tick(&router, &$0, &peers, &context) }
         settle()
+    }
+
+    /// Whether this node waits for others on behalf of an etcd tenant's request.
+    private var hasTenantRequests: Bool {
+        context.cluster.tenantGroups.contains { group, _ in
+            router.awaitsReplies(of: group)
+                || groups.replicas.contains(group) && groups.replicas[group].hasRequests
+        }
     }
 
     /// Asks the node to stop. It first transfers its leaderships and finishes the writes in flight, which takes at most a second.

@@ -34,7 +34,7 @@ extension Groups {
         let logged = replicas[group].applier.loggedBytes
         let work = replicas[group].state.context.writeWork
         let hasApplied = replicas[group].applyCommitted(
-            &applyAllowance, as: context.origin, budget: context.replyBudget,
+            &applyAllowance, as: context.origin, budget: context.replyBudget(in: group),
             readBytesMax: context.limits.applyReadBytes,
             turnsPerRead: max(1, EngineLimits.applyTurnsPerRead / replicas.ids.count))
         if hasApplied {

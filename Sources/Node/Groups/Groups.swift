@@ -177,17 +177,19 @@ public struct Groups: ~Copyable {
             throttledGroup: imaged.flatMap {
                 snapshots.outrunsSnapshot($0, replicas, context) ? $0 : nil
             },
-            holdsAllWrites: holdsAllWrites(context),
+            holdsAllWrites: snapshots.holdsAllWrites(context),
             batchUntil: wal.isWriting ? wal.batchingDeadline : nil,
             isBatching: wal.mayBatch(now: context.now.boot) && !context.isShuttingDown)
+        if awaitsMemory(context) {
+            backpressure.holdKeys(sparing: context.cluster.tenantGroups.map(\.id))
+        }
         if snapshots.pacesAllWrites { backpressure.bytesPerTurn = EngineLimits.batchBytesMax }
         return backpressure
     }
 
-    /// Whether writes must wait until eviction or spilling has freed memory, or for a snapshot that is short of disk space.
-    func holdsAllWrites(_ context: borrowing NodeContext) -> Bool {
+    /// Whether the writes of keys must wait until eviction or spilling has freed memory.
+    func awaitsMemory(_ context: borrowing NodeContext) -> Bool {
         pressure.holdsWrites || context.tier?.pressure.holdsWrites == true
-            || snapshots.holdsAllWrites(context)
     }
 
     // MARK: Peers
@@ -224,11 +226,42 @@ public struct Groups: ~Copyable {
     /// Memory used by the keys of all groups, in bytes, including garbage and values retained for snapshots.
     public func keyBytes() -> Int { quiescence.keyBytes(replicas) + merges.inheritedBytes }
 
-    /// The size of the groups in which both this node and a peer vote, with their cold values. O(groups).
+    /// The share of `keyBytes` that each tenant group has, unless this node has only a read replica of it.
+    public func tenantBytes(_ context: borrowing NodeContext) -> [GroupID: Int] {
+        var bytes: [GroupID: Int] = [:]
+        for (group, _) in context.cluster.tenantGroups
+        where replicas.contains(group) && !replicas[group].isReader {
+            bytes[group] = replicas[group].state.liveKeyBytes
+        }
+        return bytes
+    }
+
+    /// The share of `keyBytes` of the tenants that are about to leave a group of keys, unless they are small or idle.
+    public func leavingTenantBytes(_ context: borrowing NodeContext) -> Int {
+        guard context.cluster.clusterVersion >= ClusterMap.tenantGroupsSince else { return 0 }
+        var bytes = 0
+        for group in replicas.active
+        where replicas[group].state.context.keyspace.partsBytes > 64 << 10
+            && !replicas[group].isReader && !replicas[group].state.holdsTenants
+        {
+            for case let part as any TenantPart in replicas[group].state.context.keyspace.extensions
+                .parts
+            where part.tenantSlot != nil {
+                bytes += part.byteCount
+            }
+        }
+        return bytes
+    }
+
+    /// The size of the groups of keys in which both this node and a peer vote, with their cold values. O(groups).
     public func dataBytes(sharedWith peer: NodeID) -> Int {
         var bytes = 0
         for group in replicas.ids.data where replicas[group].core.members.contains(peer) {
-            if replicas[group].isReader || replicas[group].core.members.isReader(peer) { continue }
+            if replicas[group].isReader || replicas[group].core.members.isReader(peer)
+                || replicas[group].state.holdsTenants
+            {
+                continue
+            }
             bytes += replicas[group].state.context.keyspace.memoryBytes
             bytes += replicas[group].state.context.keyspace.coldBytes
         }

@@ -58,14 +58,15 @@ struct LoadBoard {
         reports = reports.filter { map.mayHaveSlots($0.key) }
         movedAt = movedAt.filter { map.mayHaveSlots($0.key) }
         for report in estimates { note(report) }
-        if !map.layout.isManual || map.groups.count > former.groups.count { manualSince = nil }
+        if !map.layout.isManual || map.keyGroups.count > former.keyGroups.count {
+            manualSince = nil
+        }
     }
 
     /// A report that stands in for that of a split or merged group's leader; nil if a part of it is unknown.
     private func estimate(for group: ClusterMap.Group, from former: ClusterMap) -> LoadReport? {
         var sources: [LoadReport] = []
-        for source in former.groups
-        where source.slots.first <= group.slots.last && group.slots.first <= source.slots.last {
+        for source in former.groups where source.slots.overlaps(group.slots) {
             guard let report = reports[source.id], report.lastSlot == source.slots.last else {
                 return nil
             }

@@ -104,6 +104,8 @@ extension Membership {
         hello.disk = context.capacity.disk.condition
         hello.diskBytes = context.capacity.announcedDiskBytes
         hello.isMemoryFull = context.capacity.isAnnouncedFull
+        hello.fullTenantGroups = context.capacity.memory.fullTenantGroups.map(\.raw)
+        hello.areKeysCrowdedOut = context.capacity.memory.areKeysCrowdedOut
         hello.refusesForMemory = context.capacity.announcedRefusal == .memory
         hello.refusesForDisk = context.capacity.announcedRefusal == .disk
         hello.skipList = identity.skipList

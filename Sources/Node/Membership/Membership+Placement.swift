@@ -255,6 +255,22 @@ extension Membership {
         conditions.redirectsClients =
             context.ownRedirects.port != 0
             || peers.all.contains { $0.hello?.redirects.port ?? 0 != 0 }
+        if let map, !map.tenantGroups.isEmpty {
+            let own = MemoryLimits.Node(
+                processBytes: context.capacity.announcedBytes, maxMemory: context.keyBytesMax)
+            let nodes = peers.indices.map { (peers.all[$0].id.raw, peers.memory(of: $0)) }
+            // A node with tiering moves the values of tenants to disk, too.
+            let tiered =
+                peers.indices.filter { peers.isTiered($0) }.map { peers.all[$0].id.raw }
+                + (context.tier == nil ? [] : [id.raw])
+            for (number, node) in nodes + [(id.raw, own)]
+            where node.processBytes > 0 && !tiered.contains(number) {
+                let keys = map.keyGroups.filter { $0.placement.target.contains(number) }
+                conditions.tenantLimits[number] = MemoryLimits.tenantLimit(
+                    on: node,
+                    keyBytes: keys.reduce(0) { $0 + (conditions.loads[$1.id]?.bytes ?? 0) })
+            }
+        }
         if context.dataBytesMax > 0 { conditions.memoryLimits[id.raw] = context.dataBytesMax }
         for peer in peers.all {
             if let limit = peer.hello?.maxMemory, limit > 0 {

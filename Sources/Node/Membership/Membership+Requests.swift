@@ -189,7 +189,7 @@ extension Membership {
         else { return }
         if applied.policyBoundary(in: group) != slot {
             guard context.configuration.autoSplit,
-                applied.groups.count < context.configuration.splitMaxGroups
+                applied.keyGroups.count < context.configuration.splitMaxGroups
             else { return }
         }
         proposeNodes(.split(group: group, at: slot, isAutomatic: true), &control, &peers, &context)

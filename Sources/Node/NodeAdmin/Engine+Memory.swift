@@ -59,7 +59,8 @@ private struct MemoryReport {
         startup = engine.context.diagnostics.host.startBytes
         resident = engine.context.diagnostics.host.residentBytes
         peak = max(engine.context.diagnostics.host.peakBytes, resident)
-        dataset = engine.groups.keyBytes()
+        dataset =
+            engine.groups.keyBytes() - engine.groups.tenantBytes(engine.context).values.reduce(0, +)
         keys = engine.groups.replicas.ids.reduce(0) { sum, group in
             (0..<16).reduce(sum) {
                 $0 + engine.groups.replicas[group].state.context.keyspace.keyCount($1)

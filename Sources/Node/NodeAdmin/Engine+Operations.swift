@@ -118,7 +118,9 @@ extension Engine {
             default: return reply(index, "ERR syntax error")
             }
         }
-        let led = groups.replicas.ids.data.filter { groups.replicas[$0].isLeader }
+        let led = groups.replicas.ids.data.filter {
+            groups.replicas[$0].isLeader && !groups.replicas[$0].state.holdsTenants
+        }
         guard !led.isEmpty else {
             return reply(index, "ERR FAILOVER is not valid: this node leads no group.")
         }

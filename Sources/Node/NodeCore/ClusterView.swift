@@ -65,6 +65,8 @@ public struct ClusterView {
     public private(set) var hasMap = false
     /// Each group's last slot plus one: see `CommandPayload`.
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
+    /// The tenant groups, in the order of their slots.
+    public private(set) var tenantGroups: [(id: GroupID, slots: SlotRange)] = []
     /// In a cluster with read replicas, the nodes that vote in no data group.
     public private(set) var nonVoters: Set<NodeID> = []
     /// In a cluster with read replicas, several regions or more than six nodes, those that do not vote in the system group.
@@ -78,7 +80,11 @@ public struct ClusterView {
     public var peers: [Peer] = [] {
         didSet {
             isAnyPeerShortOfSpace = peers.contains { $0.isLinked && $0.space != .ample }
-            peersWithFullMemory = peers.filter { $0.isLinked && $0.hello?.isMemoryFull == true }
+            peersWithFullMemory = peers.filter {
+                guard $0.isLinked, let hello = $0.hello else { return false }
+                return hello.isMemoryFull || hello.areKeysCrowdedOut
+                    || !hello.fullTenantGroups.isEmpty
+            }
         }
     }
     private(set) var peersWithFullMemory: [Peer] = []
@@ -102,6 +108,7 @@ public struct ClusterView {
         (map, hasMap) = (next, true)
         slotsEnds = Dictionary(
             uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
+        tenantGroups = next.tenantGroups.map { (GroupID($0.id), $0.slots) }
         announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }
         (nonVoters, observers) = ([], [])
         let hasReaders = next.groups.contains { !$0.placement.readers.isEmpty }
@@ -122,11 +129,19 @@ public struct ClusterView {
     /// looked up again.
     public var commandVersion: UInt32 { map?.clusterVersion ?? versions.upperBound }
 
-    /// The group that owns a slot. There must be a map.
+    /// The group that owns the keys of a slot. There must be a map.
     public func group(of slot: HashSlot) -> GroupID {
         guard let group = map?.group(for: slot) else { invariantFailed("slots before genesis") }
         return GroupID(group)
     }
+
+    /// The group that has the etcd tenants of a slot. There must be a map. O(tenant groups).
+    public func group(ofTenantsAt slot: HashSlot) -> GroupID {
+        tenantGroups.first { $0.slots.spans(slot) }?.id ?? group(of: slot)
+    }
+
+    /// Whether the map lists the group as a tenant group.
+    public func holdsTenants(_ group: GroupID) -> Bool { tenantGroups.contains { $0.id == group } }
 
     /// The group's last slot plus one; 0 for a group that the map does not name.
     public func slotsEnd(of group: GroupID) -> UInt16 { slotsEnds[group] ?? 0 }

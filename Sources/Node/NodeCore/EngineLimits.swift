@@ -75,6 +75,10 @@ public enum EngineLimits {
     /// Bytes of buffered input of a session that cannot continue; beyond it, its socket is not
     /// read.
     public static let heldInputBytesMax = 1 << 20
+    /// The connections of the etcd front end, which do not count towards `maxclients`. It limits itself to fewer.
+    public static let frontEndConnectionsMax = 5100
+    /// A reply of a tenant group may always have this many bytes: the largest pair that an import may bring, twice.
+    public static let tenantReplyBytes = 33 << 20
     /// The input of a client that has not logged in, beyond which its socket is not read while it waits. Its unsent
     /// output, beyond which it is closed.
     public static let unauthenticatedBytesMax = 16 << 10

@@ -85,8 +85,10 @@ extension LocalReplicas {
 public struct WriteBackpressure {
     /// The group whose log is outrunning its snapshot. It takes no writes.
     let throttledGroup: GroupID?
-    /// No group takes writes until eviction, spilling or a snapshot has caught up.
+    /// No group takes writes until a snapshot that is short of disk space has caught up.
     let holdsAllWrites: Bool
+    /// Unless this is nil, only these groups take writes until eviction or spilling has caught up.
+    private var sparedGroups: [GroupID]?
     /// The bytes of this node's commands that a group takes in one turn, and as many again of fragments. While writes are paced, a
     /// whole queue at once would be followed by a long pause.
     public var bytesPerTurn = Int.max
@@ -108,7 +110,12 @@ public struct WriteBackpressure {
     }
 
     /// Whether the group takes no writes now.
-    public func throttles(_ group: GroupID) -> Bool { holdsAllWrites || throttledGroup == group }
+    public func throttles(_ group: GroupID) -> Bool {
+        holdsAllWrites || throttledGroup == group || sparedGroups?.contains(group) == false
+    }
+
+    /// Holds the writes of all groups but these.
+    public mutating func holdKeys(sparing groups: [GroupID]) { sparedGroups = groups }
 
     /// Whether `bytes` of commands should wait for the WAL write in progress.
     public func batches(bytes: Int) -> Bool { isBatching && bytes < EngineLimits.batchingBytesMax }

@@ -294,8 +294,19 @@ public struct NodeContext: ~Copyable {
         return hard > 0 ? min(clientMemory.replyLimit, hard) : clientMemory.replyLimit
     }
 
-    /// The memory for the replies that a replica produces next.
-    public var replyBudget: ReplyBudget { clientMemory.budget(replyLimit: replyLimit) }
+    /// The same for a group. The replies of a tenant group must fit however much memory other clients hold.
+    public func replyLimit(in group: GroupID) -> Int {
+        cluster.holdsTenants(group) ? max(replyLimit, EngineLimits.tenantReplyBytes) : replyLimit
+    }
+
+    /// The memory for the replies that a group's replica produces next.
+    public func replyBudget(in group: GroupID) -> ReplyBudget {
+        guard cluster.holdsTenants(group) else {
+            return clientMemory.budget(replyLimit: replyLimit)
+        }
+        let limit = replyLimit(in: group)
+        return clientMemory.budget(replyLimit: limit, atLeast: limit)
+    }
 
     /// The limits for the sessions' parsers.
     public var respLimits: RESPLimits {

@@ -179,6 +179,8 @@ public struct Peers: ~Copyable {
         all[at].hello?.settingsVersion = hello.settingsVersion
         all[at].hello?.maxMemory = hello.maxMemory
         all[at].hello?.isMemoryFull = hello.isMemoryFull
+        all[at].hello?.fullTenantGroups = hello.fullTenantGroups
+        all[at].hello?.areKeysCrowdedOut = hello.areKeysCrowdedOut
         all[at].hello?.refusesForMemory = hello.refusesForMemory
         all[at].hello?.refusesForDisk = hello.refusesForDisk
         all[at].hello?.hotBytes = hello.hotBytes

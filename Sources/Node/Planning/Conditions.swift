@@ -23,6 +23,8 @@ public struct Conditions: Sendable {
     public var priorities: [UInt16: Int] = [:]
     /// `maxmemory` of the nodes that have one, in bytes.
     public var memoryLimits: [UInt16: Int] = [:]
+    /// The bytes that the tenant groups of each node may take, if that is known.
+    public var tenantLimits: [UInt16: Int] = [:]
     /// The least disk space that a node with keys has for its data directory.
     public var smallestDiskBytes = Int.max
     /// Whether `maxmemory-policy` lets nodes evict keys.

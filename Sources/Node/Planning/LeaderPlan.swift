@@ -1,4 +1,5 @@
 public import Cluster
+internal import Slots
 
 /// Which leaderships shall go to other voters.
 ///
@@ -55,6 +56,7 @@ public struct LeaderPlan {
             spread(
                 settled.filter {
                     shared[$0.placement.voters] != nil && set.contains($0.placement.voters[0])
+                        && !$0.slots.holdsTenants
                 })
         }
     }

@@ -1,11 +1,15 @@
 internal import Bytes
 internal import Cluster
+internal import Slots
 
 /// Moves that a group could do without. Each takes it to a team in one step, however many replicas that needs.
 extension PlacementPlanner {
     func balance() -> Decision? {
         for group in groups where mayMove(group) {
             if let decision = moveHome(group) ?? moveToTeam(group) { return decision }
+        }
+        for group in groups where group.slots.holdsTenants && mayMove(group) {
+            if let decision = spread(tenantGroup: group) { return decision }
         }
         if !groups.contains(where: \.placement.isMoving), ranges.cuts.isEmpty {
             for group in groups where mayMove(group) {
@@ -62,7 +66,8 @@ extension PlacementPlanner {
         let size = size(of: group)
         return teams.filter { team in
             arriving(group, at: team).allSatisfy {
-                welcomes($0, size) && !conditions.stalled.contains($0)
+                (group.slots.holdsTenants ? !conditions.filled.contains($0) : welcomes($0, size))
+                    && !conditions.stalled.contains($0)
             }
         }.sorted { weight($0) < weight($1) }
     }
@@ -135,11 +140,27 @@ extension PlacementPlanner {
         return team.flatMap { move(group, to: $0, reason) }
     }
 
+    /// Takes a tenant group to nodes that have fewer of them. Each move lowers the sum of the squares of these numbers, so the
+    /// moves end.
+    private func spread(tenantGroup group: ClusterMap.Group) -> Decision? {
+        func count(on nodes: [UInt16]) -> Int {
+            nodes.reduce(0) { $0 + held[$1, default: []].count { groups[$0].slots.holdsTenants } }
+        }
+        for team in teams.sorted(by: { count(on: $0) < count(on: $1) }) {
+            let receivers = arriving(group, at: team)
+            guard count(on: leaving(group, for: team)) > count(on: receivers) + receivers.count,
+                conditions.filled.isDisjoint(with: receivers)
+            else { continue }
+            if let decision = move(group, to: team, .balance) { return decision }
+        }
+        return nil
+    }
+
     /// Of the moves that a node's groups could make, prefers one to a neighbor, with which the group could merge.
     private func firstMove(from source: UInt16, _ propose: (Int, UInt16) -> Decision?) -> Decision?
     {
         var best: (rank: (Int, UInt64), decision: Decision?) = ((.max, 0), nil)
-        for at in held[source] ?? [] where mayMove(groups[at]) {
+        for at in held[source] ?? [] where mayMove(groups[at]) && !groups[at].slots.holdsTenants {
             guard let decision = propose(at, source) else { continue }
             let neighbors = [at - 1, at + 1].count {
                 groups.indices.contains($0) && groups[$0].placement.target == decision.target

@@ -79,7 +79,7 @@ public struct PlacementPlanner {
     /// Groups that must not move now, or are under another policy.
     let pinned: Set<UInt32>
 
-    /// What a replica of each of `groups` weighs.
+    /// What a replica of each of `groups` weighs. Tenant groups weigh nothing, and are spread by their number.
     let weights: [PlacementCost]
     /// For each node: the positions in `groups` of what it is to hold, and the sum of their weights.
     private(set) var held: [UInt16: [Int]] = [:]
@@ -103,9 +103,11 @@ public struct PlacementPlanner {
         groups = map.groups
         pinned = map.splittingGroups.union(
             map.groups.filter { map.policy(of: $0) != policy }.map(\.id))
-        let mean = conditions.mean(of: groups)
+        let mean = conditions.mean(of: map.keyGroups)
         weights = groups.map {
-            PlacementCost(replica: conditions.loads[$0.id] ?? GroupLoad(), mean: mean)
+            $0.slots.holdsTenants
+                ? PlacementCost()
+                : PlacementCost(replica: conditions.loads[$0.id] ?? GroupLoad(), mean: mean)
         }
         for (at, group) in groups.enumerated() {
             let placement = group.placement
@@ -191,9 +193,11 @@ public struct PlacementPlanner {
 
     /// A group that cannot be repaired, or taken off a node, only because no node has the memory for it; nil if there is none.
     public static func groupShortOfMemory(_ map: ClusterMap, _ conditions: Conditions) -> UInt32? {
-        guard !conditions.memoryLimits.isEmpty, !conditions.awaitsLoads else { return nil }
+        guard !conditions.memoryLimits.isEmpty || !conditions.tenantLimits.isEmpty,
+            !conditions.awaitsLoads
+        else { return nil }
         var unlimited = conditions
-        unlimited.memoryLimits = [:]
+        (unlimited.memoryLimits, unlimited.tenantLimits) = ([:], [:])
         for policy in map.policies.all {
             if let decision = PlacementPlanner(map, unlimited, under: policy).repair(),
                 PlacementPlanner(map, conditions, under: policy).repair() == nil
@@ -339,7 +343,7 @@ public struct PlacementPlanner {
     /// What a replica adds to the bytes that `maxmemory` limits.
     func size(of group: ClusterMap.Group) -> Int {
         let bytes = conditions.loads[group.id]?.bytes ?? 0
-        return bytes == 0 ? 0 : bytes + GroupLoad.tableBytes
+        return bytes == 0 || group.slots.holdsTenants ? 0 : bytes + GroupLoad.tableBytes
     }
 
     /// How much of its limit a node would use with so many more bytes, in thousandths; 0 if it has no limit, or no keys.
@@ -354,9 +358,15 @@ public struct PlacementPlanner {
     /// A cache is always full. So a node may also become as full as other nodes are, if every group that it would hold is
     /// limited by such a node already.
     func canHold(_ group: ClusterMap.Group, on node: UInt16) -> Bool {
-        guard conditions.memoryLimits[node] != nil, !group.placement.voters.contains(node) else {
-            return true
+        if group.placement.voters.contains(node) { return true }
+        if group.slots.holdsTenants {
+            guard let limit = conditions.tenantLimits[node] else { return true }
+            let all = [group] + held[node, default: []].map { groups[$0] }
+            let ids = Set(all.filter(\.slots.holdsTenants).map(\.id))
+            return !conditions.awaitsLoads
+                && ids.reduce(0) { $0 + (conditions.loads[$1]?.bytes ?? 0) } <= limit
         }
+        guard conditions.memoryLimits[node] != nil else { return true }
         if conditions.awaitsLoads { return false }
         let filled = fill(of: node, adding: size(of: group) + bytesLeaving[node, default: 0])
         if filled <= safeFill { return true }

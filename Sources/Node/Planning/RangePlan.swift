@@ -54,7 +54,7 @@ public struct RangePlan: Sendable {
         _ conditions: Conditions
     ) {
         let regions = map.regionRules(for: placement)
-        groups = map.groups(under: placement)
+        groups = map.groups(under: placement).filter { !$0.slots.holdsTenants }
         holders = map.holders.filter { regions.allows($0.region) }
         self.map = map
         self.teams = teams
@@ -106,7 +106,7 @@ public struct RangePlan: Sendable {
         let tiling = tiling(by: reason, policy)
         // A single group is as well where it is.
         if groups.count > 1 { homes = tiling.homes }
-        guard map.groups.count < policy.groupsMax else { return }
+        guard map.keyGroups.count < policy.groupsMax else { return }
         cuts = tiling.cuts
         guard !conditions.protected.isEmpty else { return }
         refusedCuts = self.tiling(by: reason, policy, avoiding: []).cuts.filter {
@@ -187,7 +187,9 @@ public struct RangePlan: Sendable {
         if let plan = override(for: group) {
             return plan.split(of: group, slots, blocks: blocks, avoiding: protected)
         }
-        guard let policy = conditions.policy, map.groups.count < policy.groupsMax else {
+        guard let policy = conditions.policy, map.keyGroups.count < policy.groupsMax,
+            !slots.holdsTenants
+        else {
             return nil
         }
         let halving =
@@ -230,7 +232,7 @@ public struct RangePlan: Sendable {
     }
 
     private func bytes(on node: UInt16) -> Int {
-        let held = map.groups.filter { $0.placement.target.contains(node) }
+        let held = map.keyGroups.filter { $0.placement.target.contains(node) }
         return GroupLoad(sumOf: held.compactMap { conditions.loads[$0.id] }).bytes
     }
 
@@ -293,7 +295,7 @@ extension RangePlan {
         guard !tiled.isEmpty, tiled.allSatisfy({ $0.groups.allSatisfy($0.stays) }) else {
             return nil
         }
-        return zip(map.groups, map.groups.dropFirst()).compactMap { lower, upper in
+        return zip(map.keyGroups, map.keyGroups.dropFirst()).compactMap { lower, upper in
             lower.placement.target == upper.placement.target ? nil : upper.slots.first
         }
     }

@@ -25,6 +25,9 @@ extension Router {
     public func group(of request: Request, _ spec: CommandSpec, _ context: borrowing NodeContext)
         -> GroupID?
     {
+        if spec.hasOwnNamespace, let slot = spec.slot(ofTenantIn: request) {
+            return context.cluster.group(ofTenantsAt: slot)
+        }
         if let group = onlyDataGroup { return group }
         var owner: GroupID?
         var isOne = true

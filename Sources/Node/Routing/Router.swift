@@ -23,7 +23,7 @@ public struct Router: ~Copyable {
 
     /// The route to each group of the cluster, including the parents of a merge until the map drops them.
     public var routes = GroupTable<Route>()
-    /// The groups that own slots according to the map, in the order of their slots.
+    /// The groups that hold keys according to the map, in the order of their slots.
     public private(set) var dataGroups: [GroupID] = []
     /// Commands that a group did not execute because their keys have moved or are locked.
     public var moved = MovedCommands()
@@ -54,7 +54,7 @@ public struct Router: ~Copyable {
 
     /// Adds the routes to the groups that the map names, and retires those that it has dropped.
     public mutating func arrange(by map: ClusterMap, _ context: borrowing NodeContext) {
-        dataGroups = map.groups.map { GroupID($0.id) }
+        dataGroups = map.keyGroups.map { GroupID($0.id) }
         for group in map.allGroups { addRoute(to: GroupID(group.id), context) }
         for group in routes.ids.data
         where map.isDropped(group.raw)
@@ -68,10 +68,13 @@ public struct Router: ~Copyable {
     /// earlier command of the same client that is still in flight to a former owner of their slots.
     public mutating func noteNewGroups(since former: ClusterMap, _ map: ClusterMap) {
         for group in map.groups where former.group(group.id) == nil {
-            for owner in former.groups where owner.slots.overlaps(group.slots) {
+            let slots = SlotRange(group.slots.first, group.slots.last)
+            for owner in former.keyGroups where owner.slots.overlaps(slots) {
                 let parent = GroupID(owner.id)
                 guard routes.contains(parent) else { continue }
-                if !changedGroups.contains(parent) { changedGroups.append(parent) }
+                if !group.slots.holdsTenants, !changedGroups.contains(parent) {
+                    changedGroups.append(parent)
+                }
                 let own = Route.Fence(parent: parent, marks: routes[parent].marks)
                 for fence in routes[parent].fences + [own] { routes[GroupID(group.id)].add(fence) }
             }
@@ -142,6 +145,11 @@ public struct Router: ~Copyable {
     public func replyTimeout(_ context: borrowing NodeContext) -> Interval {
         context.liveness.scaled(
             Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds * 3))
+    }
+
+    /// Whether this node's clients wait for a reply of the group.
+    public func awaitsReplies(of group: GroupID) -> Bool {
+        routes.contains(group) && !routes[group].isIdle
     }
 
     /// When any group last replied to a command.

@@ -14,13 +14,19 @@ extension Clients {
     /// Accepts a client connection. Returns nil at `maxclients`: the host then replies `-ERR max number of clients
     /// reached` and closes the connection.
     ///
-    /// - Parameter isInClusterMode: whether the client connected to `redirect-port`.
+    /// - Parameters:
+    ///   - isInClusterMode: whether the client connected to `redirect-port`.
+    ///   - isFrontEnd: whether it connected to the etcd front end's port, which has a limit of its own.
     public mutating func open(
         address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
-        isSecure: Bool = false,
+        isSecure: Bool = false, isFrontEnd: Bool = false,
         _ context: inout NodeContext
     ) -> SessionID? {
-        guard evictAnonymous(&context) || sessions.count < context.configuration.maxclients else {
+        let hasPlace =
+            isFrontEnd
+            ? frontEndCount < EngineLimits.frontEndConnectionsMax
+            : evictAnonymous(&context) || clientCount < context.configuration.maxclients
+        guard hasPlace else {
             context.diagnostics.count(.connectionsRejected)
             return nil
         }
@@ -33,6 +39,10 @@ extension Clients {
             invariantFailed("a new session is gone")
         }
         sessions[index].info.isSecure = isSecure
+        if isFrontEnd {
+            sessions[index].info.source = .unverified
+            frontEndCount += 1
+        }
         dispatcher.gate.reset(&sessions[index].login, isNew: true, context)
         return session
     }
@@ -43,6 +53,7 @@ extension Clients {
     ) {
         if let index = sessions.index(of: session) {
             sessions[index].isClosing = true
+            if sessions[index].info.source != .client { frontEndCount -= 1 }
             // Until the leader is told, it may still pop an element for this client.
             if sessions[index].pipeline.waiter != nil { context.hasMoreWork = true }
             abandonWaitIfClosing(session, &router)
@@ -321,6 +332,7 @@ extension Clients {
             sessions[index].pipeline.wait != .nothing
             || sessions[index].pipeline.blockedSince != nil
             || sessions[index].input.yieldedInTurn == dispatcher.turn
+            || sessions[index].input.awaitsLoop
             || dispatcher.pause.isActive && sessions[index].input.isParsed
             || sessions[index].unsentBytes > sessions[index].flow.allowance
         let isFull =
@@ -380,12 +392,28 @@ extension Clients {
         }
     }
 
+    /// When the etcd front end has last sent a command; nil if it is not connected. O(sessions) if it is.
+    public var frontEndHeardAt: Instant? {
+        guard frontEndCount > 0 else { return nil }
+        var latest: Instant?
+        for index in sessions.openIndices where sessions[index].info.source == .frontEnd {
+            latest = max(latest ?? sessions[index].info.lastActive, sessions[index].info.lastActive)
+        }
+        return latest
+    }
+
     /// Enforces `maxmemory-clients`: evicts clients, largest first, until their total memory is within the limit.
     public mutating func boundClientMemory(_ context: inout NodeContext) {
         while context.clientMemory.isOverLimit {
-            var largest: Int?
+            var (largest, frontEndBytes): (Int?, Int) = (nil, 0)
+            for index in sessions.openIndices where sessions[index].info.source == .frontEnd {
+                frontEndBytes += sessions[index].flow.countedBytes
+            }
+            // The etcd front end and the other clients can each count on half of the limit.
+            let evictsFrontEnd = 2 * frontEndBytes > context.clientMemory.bytesMax
             for index in sessions.openIndices
             where !sessions[index].flow.isDiscarding && !sessions[index].info.noEvict
+                && (sessions[index].info.source == .frontEnd) == evictsFrontEnd
                 && sessions[index].flow.countedBytes > largest.map({
                     sessions[$0].flow.countedBytes
                 }) ?? 0

@@ -23,6 +23,10 @@ public import Settings
 public struct Clients: ~Copyable {
     public internal(set) var sessions = SessionTable()
     var dispatcher: Dispatcher
+    /// The sessions at the etcd front end's port.
+    public internal(set) var frontEndCount = 0
+    /// The other sessions, which `maxclients` limits.
+    public var clientCount: Int { sessions.count - frontEndCount }
     var clusterScans = ClusterScans()
     public let services: [(feature: any Feature.Type, service: any NodeService)] =
         CommandTable.features.compactMap { $0 as? any NodeFeature.Type }.map {
@@ -82,6 +86,9 @@ public struct Clients: ~Copyable {
             sessions.markReady(index)
         }
     }
+
+    /// Retries the sessions that wait for the `LoopShare`.
+    public mutating func loopResumed() { dispatcher.waiting.loopResumed(&sessions) }
 
     /// Retries the sessions that wait for cold values.
     public mutating func valuesLoaded() { dispatcher.waiting.valuesLoaded(&sessions) }

@@ -314,7 +314,7 @@ extension Snapshotter {
         }
         // If all replicas paused at once, none could lead.
         let needsSpace = diskPressure >= .urgent && !pausesLong
-        guard !replicas[group].isRunningScript,
+        guard !replicas[group].isBetweenStates,
             cannotWait || needsSpace || hasPermit(group, replicas, &peers, context)
         else {
             return

@@ -1,3 +1,5 @@
+internal import GatewayCore
+
 /// The metrics without labels, by their field in INFO. Fields that the node only has for old clients' sake, and always
 /// replies with the same number, are not here.
 extension Metrics {

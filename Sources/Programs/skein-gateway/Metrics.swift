@@ -1,4 +1,5 @@
 import Foundation
+internal import GatewayCore
 import HTTPTypes
 import Hummingbird
 import NIOCore

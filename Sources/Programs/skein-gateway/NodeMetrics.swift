@@ -1,3 +1,5 @@
+internal import GatewayCore
+
 /// The reply to INFO.
 struct NodeMetrics {
     /// The part of a line behind the colon: `calls=2,usec=14`.

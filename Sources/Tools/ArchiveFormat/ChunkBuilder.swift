@@ -134,7 +134,8 @@ public struct ChunkBuilder {
         let handover: Handover
         if entry.kind == .split {
             let split = try SplitPayload(decoding: entry.payload)
-            handover = Handover(entry: position, child: split.group, slot: split.slot)
+            handover = Handover(
+                entry: position, child: split.group, slot: split.slot, tenants: split.tenants)
         } else if entry.kind == .retire {
             let child = try RetirePayload(decoding: entry.payload).child
             handover = Handover(entry: position, child: child, slot: nil)

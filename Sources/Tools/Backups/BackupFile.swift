@@ -26,7 +26,7 @@ struct BackupFile {
     let summary: SnapshotSummary
     let keys: Int
     let logTime: Int64
-    let lastSlot: UInt16?
+    let slots: RemainingSlots?
     let decisions: Decisions
     /// The cluster's map; only the system group's file has it.
     let map: BackupMap?
@@ -47,7 +47,7 @@ struct BackupFile {
         }
         keys = contents.contents.keys
         logTime = contents.contents.logTime
-        lastSlot = contents.contents.lastSlot
+        slots = contents.contents.slots
         decisions = contents.contents.decisions ?? Decisions()
     }
 

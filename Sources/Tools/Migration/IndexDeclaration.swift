@@ -30,7 +30,7 @@ extension IndexCatalog {
 extension ClusterReplay {
     /// The primary catalog.
     public var indexCatalog: IndexCatalog {
-        dataGroups.first { $0.slots?.first.raw == 0 }?
+        keyGroups.first { $0.slots?.first.raw == 0 }?
             .withContext { $0.keyspace[IndexCatalog.self] } ?? IndexCatalog()
     }
 }

@@ -5,6 +5,7 @@ public import Commands
 internal import PeerProtocol
 public import Raft
 public import Replication
+internal import Slots
 public import Snapshot
 public import Tiering
 
@@ -42,6 +43,8 @@ public final class ClusterReplay {
     public var groups: [OfflineState] { states.values.sorted { $0.group.raw < $1.group.raw } }
     /// The same without the system group.
     public var dataGroups: [OfflineState] { groups.filter { $0.group != .system } }
+    /// The same without the tenant groups, which have no keys, scripts or indexes.
+    public var keyGroups: [OfflineState] { groups.filter { $0.slots?.holdsTenants == false } }
 
     /// Builds the states at these positions from the nearest bases. Call this once, and first.
     public func load(_ positions: [SnapshotID], from source: any ReplaySource) throws {

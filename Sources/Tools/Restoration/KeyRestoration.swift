@@ -103,9 +103,9 @@ final class KeyRestoration {
 
     func restore(from replay: ClusterReplay) throws {
         defer { progress.end() }
-        keyCount = replay.dataGroups.reduce(0) { $0 + $1.keyCount }
+        keyCount = replay.keyGroups.reduce(0) { $0 + $1.keyCount }
         for database in 0..<Keyspace.databaseCount where database == options.db ?? database {
-            for group in replay.dataGroups {
+            for group in replay.keyGroups {
                 try group.withContext { try restore(database, of: $0) }
             }
         }

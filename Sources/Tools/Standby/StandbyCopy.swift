@@ -62,7 +62,7 @@ final class StandbyCopy {
 
     /// Writes all that the standby lacks. Users come first, so that no key is there without its protection.
     func write() throws {
-        let groups = replay.dataGroups
+        let groups = replay.keyGroups
         if clusterVersion < Hello.versions.upperBound {
             clusterVersion =
                 try target.retrying { try $0.info("raft")["raft_cluster_version"] }.flatMap {
@@ -86,14 +86,18 @@ final class StandbyCopy {
         replay.resolveTransactions()
         try write()
         try tenants.open(servingTenants)
+        try tenants.remember(
+            deleted: allTenants.filter { $0.phase == .absent || $0.phase == .dropping })
         // No write of a connection that was given up may follow.
         try target.confirm()
     }
 
-    private var servingTenants: [Tenant] {
+    private var servingTenants: [Tenant] { allTenants.filter { $0.phase == .serving } }
+
+    private var allTenants: [Tenant] {
         replay.dataGroups.flatMap { group in
             group.withContext { $0.keyspace[TenantTable.self].all }
-        }.filter { $0.phase == .serving }
+        }.filter { !$0.name.isEmpty }
     }
 
     private func write(_ settings: ClusterSettings) throws {

@@ -67,6 +67,18 @@ final class StandbyTenants {
         }
     }
 
+    /// Leaves only the raised revisions of these, so that a tenant that is created again repeats none.
+    func remember(deleted tenants: [Tenant]) throws {
+        for tenant in tenants {
+            try drop(tenant.title)
+            let target = TenantImport(of: tenant.title, into: cluster)
+            try target.begin()
+            try target.end(
+                at: Int(tenant.revisionAfterRestore(unixMilliseconds: now(CLOCK_REALTIME))))
+            try drop(tenant.title)
+        }
+    }
+
     private func storedNames() throws -> Set<String> {
         let reply = try NodeReply(try cluster.perform([words("SKEIN.ETCD", "LIST")])[0])
         return Set(reply.elements.map(\.string))

@@ -43,6 +43,7 @@ extension Scenario {
     }
 
     private static func deposeExpiringLeader(_ stage: Stage) throws(ScenarioError) {
+        let stage = try stage.withGroup(ofTenant: stage.checkedTenant)
         func keepAlive(seconds: Int) throws(ScenarioError) {
             for _ in 0..<seconds {
                 stage.pass(.seconds(1))
@@ -77,6 +78,7 @@ extension Scenario {
 
     /// The client renews every ten seconds, so it needs the whole TTL after each outage.
     private static func outlastOutages(_ stage: Stage) throws(ScenarioError) {
+        let stage = try stage.withGroup(ofTenant: stage.checkedTenant)
         _ = try grantLease(stage, seconds: 15)
         for restarts in [false, true] {
             stage.pass(.seconds(9))
@@ -91,6 +93,7 @@ extension Scenario {
     }
 
     private static func electOften(_ stage: Stage) throws(ScenarioError) {
+        let stage = try stage.withGroup(ofTenant: stage.checkedTenant)
         let due = try grantLease(stage, seconds: 3)
         var outages = Interval(nanoseconds: 0)
         while try stage.etcd(.timeToLive(1)).integer(2) >= 0 {
@@ -108,6 +111,7 @@ extension Scenario {
     }
 
     private static func expireInQuiescence(_ stage: Stage) throws(ScenarioError) {
+        let stage = try stage.withGroup(ofTenant: stage.checkedTenant)
         let due = try grantLease(stage, seconds: 600)
         stage.pass(.milliseconds(20_500))
         let left = try stage.etcd(.timeToLive(1)).integer(2)
@@ -158,6 +162,7 @@ extension Scenario {
     }
 
     private static func keepManyLeases(_ stage: Stage) throws(ScenarioError) {
+        let stage = try stage.withGroup(ofTenant: stage.uncheckedTenant)
         func grant(_ ids: [Int64], seconds: (Int64) -> Int64) throws(ScenarioError) {
             stage.send(
                 1,

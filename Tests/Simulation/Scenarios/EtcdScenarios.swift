@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import RESP
 
 @testable import Simulator
@@ -37,14 +38,21 @@ extension Scenario {
             Scenario(
                 "etcd-beside-scripts",
                 "writes that a leader executes speculatively with scripts take effect once",
-                options: { withEtcd() }, play: writeBesideScripts),
-        ] + etcdLeaseScenarios + etcdStorageScenarios
+                options: { withoutTenantGroups() }, play: writeBesideScripts),
+        ] + etcdLeaseScenarios + etcdStorageScenarios + etcdIsolationScenarios
 
     /// One group on three of the nodes.
     static func withEtcd(nodes: Int = 3) -> SwarmOptions {
         var options = threeNodes()
         (options.nodes, options.replicationFactor) = (nodes, 3)
         options.workloads = [.etcd]
+        return options
+    }
+
+    /// Tenants then stay in the group of the keys, as in version 0.1.
+    static func withoutTenantGroups(_ options: SwarmOptions = withEtcd()) -> SwarmOptions {
+        var options = options
+        options.version = ClusterMap.tenantGroupsSince - 1
         return options
     }
 
@@ -70,6 +78,7 @@ extension Scenario {
     }
 
     private static func progressIsTrue(_ stage: Stage) throws(ScenarioError) {
+        let stage = try stage.withGroup(ofTenant: stage.checkedTenant)
         let leader = try stage.waitForLeader()
         try stage.connect(1, to: leader)
         var next: Int64 = 2
@@ -212,6 +221,7 @@ extension Scenario {
     }
 
     private static func raceTransactions(_ stage: Stage) throws(ScenarioError) {
+        let stage = try stage.withGroup(ofTenant: stage.checkedTenant)
         for round in 0..<6 {
             let leader = try stage.waitForLeader()
             for node in stage.nodes { try stage.connect(node, to: node) }

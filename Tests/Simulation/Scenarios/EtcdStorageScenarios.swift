@@ -10,20 +10,20 @@ extension Scenario {
     static let etcdStorageScenarios: [Scenario] = [
         Scenario(
             "etcd-reclaim-split", "a tenant is split off while its history is reclaimed",
-            options: withShortLog, play: splitAmidReclaiming),
+            options: { withoutTenantGroups(withShortLog()) }, play: splitAmidReclaiming),
         Scenario(
             "etcd-reclaim-move", "a replica moves while a history is reclaimed",
-            options: withShortLog, play: moveAmidReclaiming),
+            options: { withoutTenantGroups(withShortLog()) }, play: moveAmidReclaiming),
         Scenario(
             "etcd-reclaim-snapshot", "a follower installs a snapshot of a half reclaimed history",
-            options: withShortLog, play: installAmidReclaiming),
+            options: { withoutTenantGroups(withShortLog()) }, play: installAmidReclaiming),
         Scenario(
-            "etcd-import", "an import goes on through a snapshot, a move, a split and a restart",
+            "etcd-import", "an import goes on through a split, a snapshot, a move and a restart",
             options: withShortLog, play: importThroughEvents),
         Scenario(
             "etcd-full-memory",
             "full memory refuses only puts and grants; eviction and FLUSHALL spare tenants",
-            options: { withEtcd() }, play: useFullMemory),
+            options: { withoutTenantGroups() }, play: useFullMemory),
         Scenario(
             "etcd-retention", "history is compacted by age, also after a restart and in quiescence",
             options: { withEtcd() }, play: compactByAge),
@@ -73,7 +73,7 @@ extension Scenario {
 
     private static let splitOffTenants = ClientCommand("SKEIN.SPLIT", "1", "8192")
 
-    /// A follower of group 1, and the node that has no replica.
+    /// A follower of the subject, and the node that has no replica.
     private static func followerAndSpare(_ stage: Stage) throws(ScenarioError) -> (Int, Int) {
         let (leader, holders) = (try stage.waitForLeader(), stage.holders())
         return (holders.filter { $0 != leader }[0], stage.nodes.filter { !holders.contains($0) }[0])
@@ -85,7 +85,8 @@ extension Scenario {
         try stage.demand(ClientCommand("SKEIN.DRAIN", "\(source)"))
         try stage.wait("the new replica") { stage.reading(target)?.applied ?? 0 > 0 }
         func isVoter() -> Bool {
-            stage.simulation.nodes[target].process?.voters(of: 1)?.contains(target) == true
+            stage.simulation.nodes[target].process?.voters(of: 1)?.contains(target)
+                == true
         }
         try stage.require(!isVoter(), "the move came first")
         try stage.unchecked(compaction)
@@ -156,18 +157,15 @@ extension Scenario {
             try stage.unchecked("IMPORT", step)
         }
         try loadMore()
+        try stage.wait("the tenant's group") { stage.leader(of: 2) != nil }
+        stage.met("tenants split off")
+        try loadMore()
         try overflowLog(stage)
         _ = try installSnapshot(stage, on: follower)
         try loadMore()
         let leader = try stage.waitForLeader()
         try stage.drain(leader)
         try stage.awaitHolders(stage.others(than: leader), within: .seconds(20))
-        try loadMore()
-        try stage.demand(splitOffTenants)
-        try stage.wait("the new group") { stage.leader(of: 2) != nil }
-        stage.met(
-            "tenants split off",
-            times: stage.simulation.group(ofKey: stage.uncheckedTenant) == 2 ? 1 : 0)
         try loadMore()
         try restartFromSnapshots(stage)
         try loadMore()

@@ -42,6 +42,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case consistentCut
     /// A group was split in two.
     case groupSplit
+    /// Etcd tenants got a group of their own.
+    case tenantsSplit
     /// `groupsMerged`: two groups became one. `mergedUnasked`: they did so without an operator's request.
     /// `parentDropped`: a node deleted its replica of one of the two.
     case groupsMerged, mergedUnasked, parentDropped

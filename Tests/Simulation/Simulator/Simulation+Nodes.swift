@@ -511,7 +511,7 @@ extension Simulation {
                 applied[reading.group] = reading.applied
             }
         }
-        return Set(applied.keys) == Set([0] + liveGroups)
+        return Set(applied.keys) == Set([0] + liveGroups + tenantGroups)
     }
 
     /// The final comparison: the states of all replicas of every group at the same index.

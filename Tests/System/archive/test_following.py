@@ -242,6 +242,7 @@ def test_tenants_users_and_functions_that_change(site):
     for tenant in "changed", "compacted":
         assert state(reader, tenant) == state(writer, tenant), tenant
         assert etcd(reader, "STATUS", tenant)[0] >= revision + 10**9
+    assert etcd(reader, "WRITE", "dropped", 0, 1, 0, "PUT", "key", "", 0, "")[0] >= 10**9, "a deleted tenant repeats its revisions"
     # Its configuration still says standby-of.
     standby.crash(standby.nodes[0])
     assert site.client(standby.port)("SET new write") == "OK"

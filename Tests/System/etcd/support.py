@@ -151,8 +151,18 @@ def fail_over(members):
 
 
 def split(node, *login):
-    """Splits the only group, so that the tenant `default` moves to the new one."""
+    """Splits the only group of keys at the slots of the tenant `default`."""
     client = node.client(*login)
     slot = binascii.crc_hqx(b"default", 0) % 16384 // 128 * 128
     # Repeated, because a leader change loses the request.
     wait(lambda: client("SKEIN.SPLIT", 1, slot) and len(client("SKEIN.GROUPS")[1]) == 2, "the group is split", 60)
+
+
+def tenant_group(node, tenant="default", *login):
+    """Waits until a tenant has a group without keys, and returns its id."""
+    def find():
+        client = node.client(*login)
+        line = next((line for line in client("INFO", "etcd").decode().splitlines() if line.startswith("etcd_tenant_%s:" % tenant)), "")
+        group = dict(field.split("=") for field in line.partition(":")[2].split(",") if field).get("group")
+        return group and b":" + group.encode() not in [row[1][row[1].index(b"$number") + 1] for row in client("SKEIN.GROUPS")[1]] and int(group)
+    return wait(find, "the tenant %s has its own group" % tenant, 60)

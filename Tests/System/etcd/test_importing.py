@@ -158,6 +158,30 @@ def test_resuming(site):
     other.grpc().put("not fenced")
 
 
+def test_interrupted_cut_over(site):
+    """It leaves an unfinished import and a fence. The next run lifts that, and so does --abort, but not somebody else's alarm."""
+    (source,), (node,) = site.reference(), site.cluster(1)
+    theirs = source.grpc()
+    alarms = lambda: {alarm.memberID for alarm in theirs.call("Alarm", action="GET").alarms}
+
+    def run_until(text, *options):
+        importer = Interactive(site, "importer", *command(source, node, *options))
+        importer.says(text)
+        importer.process.kill()
+    run(*command(source, node, "--cut-over", "--tenant", "other"))
+    foreign = alarms()
+    theirs.call("Alarm", action="DEACTIVATE", memberID=min(foreign), alarm="NOSPACE")
+    run(*command(source, node, "--cut-over"))
+    fence, = alarms()
+    theirs.call("Alarm", action="ACTIVATE", memberID=min(foreign), alarm="NOSPACE")
+    run_until("in sync")
+    assert alarms() == foreign | {fence}, "the fence of a complete cut-over"
+    for options in [], ["--abort"]:
+        theirs.call("Alarm", action="ACTIVATE", memberID=fence, alarm="NOSPACE")
+        run_until("lifted the fence", *options)
+        assert alarms() == foreign
+
+
 def test_secured_source(site):
     """Mutual TLS and a password. A run that cannot read everything leaves the tenant alone."""
     authority = site.authority()

@@ -28,7 +28,7 @@ DEFINITION = {"metadata": {"name": "widgets.example.com"}, "spec": {
 
 
 class APIServer:
-    def __init__(self, site, authority, options):
+    def __init__(self, site, authority, options, compaction_seconds):
         self.port, self.context, self.local = nodes.free_port(), authority.context(), threading.local()
         certificate, key = authority.issue("apiserver")
         self.process = site.spawn(
@@ -36,7 +36,7 @@ class APIServer:
             "--tls-cert-file=" + certificate, "--tls-private-key-file=" + key, "--service-cluster-ip-range=10.96.0.0/24",
             "--service-account-issuer=https://example.com", "--service-account-key-file=" + certificate,
             "--service-account-signing-key-file=" + key, "--token-auth-file=" + site.file("tokens", "secret,admin,1,system:masters\n"),
-            "--etcd-compaction-interval=%ds" % site.size(4, 15), "--watch-cache-sizes=secrets#0")
+            "--etcd-compaction-interval=%ds" % compaction_seconds, "--watch-cache-sizes=secrets#0")
         self.wait_until_ready()
 
     def wait_until_ready(self):
@@ -157,7 +157,7 @@ def test_apiserver(site):
     grant, command = manual.blocks("Kubernetes")
     if not site.is_self_test:
         manual.shell(grant)
-    server = APIServer(site, manual.authority, [word for word in shlex.split(manual.localized(command)) if word.startswith("--")])
+    server = APIServer(site, manual.authority, [word for word in shlex.split(manual.localized(command)) if word.startswith("--")], site.size(4, 15))
     assert server.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)[0] == 201
     informers, writers = [Informer(server, kind) for kind in KINDS], [Writer(server, kind, site.random) for kind in KINDS]
 

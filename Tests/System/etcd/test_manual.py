@@ -78,17 +78,16 @@ def test_on_the_production_checklist(site):
 
 
 def test_running_out_of_space(site):
-    """Beyond the quota, and beyond maxmemory, a tenant can still be read, kept alive and shrunk."""
-    node, = site.cluster(1, "maxmemory-policy allkeys-lru")
+    """Beyond the quota, a tenant can still be read, kept alive and shrunk."""
+    node, = site.cluster(1)
     manual, client = Manual(site, [node]), node.grpc()
     lease, full = client.grant(600), (8, "etcdserver: mvcc: database space exceeded")
     client.put("kept", "value", lease=lease)
-    for limit in "skein etcd set default --quota 2mb", "skein etcd set default --quota 1gb; redis-cli CONFIG SET maxmemory 3mb":
-        manual.shell(limit)
-        assert refusal(lambda: [client.put("key", "x" * 100_000) for _ in range(500)]) == full
-        assert ("NOSPACE" in node.etcdctl("alarm", "list")) == ("maxmemory" not in limit)
-        assert (client.get("kept"), client.stream("LeaseKeepAlive", ID=lease).next().TTL) == (b"value", 600)
-        client.delete("key")
-        manual.environment["ETCDCTL_ENDPOINTS"] = node.url()
-        manual.shell(*manual.blocks("Running out of space"))
-        wait(lambda: client.put("key"), "the tenant accepts puts")
+    manual.shell("skein etcd set default --quota 2mb")
+    assert refusal(lambda: [client.put("key", "x" * 100_000) for _ in range(500)]) == full
+    assert "NOSPACE" in node.etcdctl("alarm", "list")
+    assert (client.get("kept"), client.stream("LeaseKeepAlive", ID=lease).next().TTL) == (b"value", 600)
+    client.delete("key")
+    manual.environment["ETCDCTL_ENDPOINTS"] = node.url()
+    manual.shell(*manual.blocks("Running out of space"))
+    wait(lambda: client.put("key"), "the tenant accepts puts")

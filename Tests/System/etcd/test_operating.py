@@ -38,10 +38,6 @@ def test_health_is_a_read(site):
     assert probe(node, "/health") == (503, "ALARM NOSPACE")
     assert [probe(node, path)[0] for path in ("/health?exclude=NOSPACE", "/readyz")] == [200, 200]
     client.call("Alarm", action="DEACTIVATE", alarm="NOSPACE")
-    admin.ok("CONFIG", "SET", "maxmemory", "3mb")
-    assert refusal(lambda: [client.put("key", "x" * 100_000) for _ in range(500)])[0] == 8
-    wait(lambda: probe(node, "/health") == (503, "ALARM NOSPACE"), "full memory fails the check")
-    admin.ok("CONFIG", "SET", "maxmemory", 0)
     node.serves_etcd()
 
     node.process.send_signal(signal.SIGSTOP)
@@ -123,7 +119,7 @@ def test_snapshot_beside_clients(site):
     with open(site.path("snapshot"), "wb") as file:
         file.writelines(blobs)
     assert restored(site, file.name) == expected
-    wait(lambda: all(int(info(each.port, "memory")["used_memory_dataset"]) < 10_000_000 for each in members), "the copy is dropped")
+    wait(lambda: all(int(info(each.port, "memory")["used_memory_etcd"]) < 10_000_000 for each in members), "the copy is dropped")
 
 
 def test_metrics(site):

@@ -12,7 +12,7 @@ import yaml
 
 from ..harness import nodes, run, wait
 from ..harness.marks import slow
-from .support import leader
+from .support import leader, tenant_group
 from .test_manual import Manual
 
 PROGRAMS = os.path.dirname(sys.executable)
@@ -84,7 +84,7 @@ def test_switchover_and_failover(site):
     assert all(before), before
     # In the long form each node is killed as the leader, and so is the one that Patroni talks to.
     for victim in site.size([leader(members)], members):
-        transfer = lambda: victim.client(*manual.login)("SKEIN.TRANSFER", 1, victim.name)
+        transfer = lambda: victim.client(*manual.login)("SKEIN.TRANSFER", tenant_group(victim, "default", *manual.login), victim.name)
         wait(lambda: leader(members) is victim or transfer() == b"+OK", victim.name + " leads")
         victim.kill()
         deadline = time.monotonic() + site.size(RETRY_TIMEOUT + 3, TTL + 10)

@@ -6,17 +6,20 @@ from ..harness import TOOL, run, wait
 from ..harness.resp import info
 from ..security.support import files
 from .commands import Tenant, plain, start
+from .support import tenant_group
 
 NAMES = ["a", "b", "c", "d", "default"]
 MARKER = b"MARKER-7d01c3be"
 
 
 def fill(node):
-    """Returns each tenant's revision and pairs."""
+    """Returns each tenant's revision and pairs. The first two then have groups of their own, and the others may be on their way."""
     state = {}
     for name in NAMES:
         tenant = Tenant(node.client(), name)
         tenant.ok("GRANT", 7, 600)
+        if name in NAMES[:2]:
+            tenant_group(node, name)
         for number in range(6):
             tenant.put("k%d" % (number % 4), name * number, lease=7 * (number % 2))
         state[name] = tenant.revision(), tenant.pairs()
@@ -98,7 +101,7 @@ def test_encrypted_and_larger_than_memory(site):
     def verify(node):
         tenant = Tenant(node.client())
         assert [pair[1] for pair in tenant.pairs()] == [value(number) for number in range(count // 2, count)]
-        wait(lambda: int(info(node.port, "memory")["used_memory_dataset"]) <= limit, "the values are spilled")
+        wait(lambda: int(info(node.port, "memory")["used_memory_etcd"]) <= limit, "the values are spilled")
         assert int(info(node.port, "storage")["cold_bytes"]) > limit
         return tenant
 
@@ -140,3 +143,28 @@ def test_encrypted_and_larger_than_memory(site):
         run(TOOL, "restore", site.path(engine), "--config", new.file, "--groups", 2)
         verify(new.start().ready())
         new.kill()
+
+
+def test_recover_without_a_tenant(site):
+    """Its group was on other nodes. It comes back empty, but repeats no revision."""
+    members = start(site, 2, "replication-factor 1")
+    state = fill(members[0])
+    held = lambda node: {name[len("etcd_tenant_"):] for name in info(node.port, "etcd") if name.startswith("etcd_tenant_")}
+    wait(lambda: len(held(members[0]) | held(members[1])) == 5 and min(map(len, map(held, members))) == 2
+         and "HEALTHY" in run(TOOL, "status", "--wait", "-p", members[0].port), "the tenants are spread", 90)
+    node = next(each for each in members if info(each.port, "replication")["role"] == "master")
+    kept = held(node)
+    for each in members:
+        each.kill()
+    run(TOOL, "recover", node.dir, "--into", site.path("merged"), "--without-lost-slots", "--force")
+    node.dir, node.lines[-1] = site.path("merged"), "join yes"
+    for _ in range(2):
+        client = node.start().ready().client()
+        for name, (_, pairs) in state.items():
+            tenant = Tenant(client, name)
+            assert tenant.pairs() == (pairs if name in kept else [])
+            assert tenant.revision() > 10 ** 9 and tenant.ok("WAIT", 8, 0, "", 1000)[-2] > 8, "an old watch is not compacted"
+        client.ok("SAVE")
+        node.kill()
+    client = node.start().ready().client()
+    assert all(Tenant(client, name).put("new", "") > 10 ** 9 for name in NAMES)

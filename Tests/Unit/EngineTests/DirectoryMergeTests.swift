@@ -52,7 +52,7 @@ import WAL
                 try contents.load(chunk.readable)
                 chunk.removeAll()
             }
-            return contents.lastSlot
+            return contents.slots
         }
     }
 

@@ -12,7 +12,7 @@ extension Planner {
     private static let lookupBytesMax = 16 << 20
 
     func sortsByForeignKeys(_ command: Command) -> Bool {
-        guard environment.map.groups.count > 1, command.spec.crossGroup == .sort,
+        guard environment.map.keyGroups.count > 1, command.spec.crossGroup == .sort,
             let last = command.keys.last
         else { return false }
         let owner = group(command, last).raw

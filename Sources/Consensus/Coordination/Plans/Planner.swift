@@ -194,7 +194,7 @@ struct Planner {
         var calls: [Call] = []
         // For each key, the position of its call.
         var places: [Int] = []
-        calls.reserveCapacity(min(command.keys.count, environment.map.groups.count))
+        calls.reserveCapacity(min(command.keys.count, environment.map.keyGroups.count))
         places.reserveCapacity(command.keys.count)
         for position in command.keys {
             let owner = group(command, position)

@@ -135,8 +135,10 @@ final class ReadSteps {
     }
 
     /// Calls the continuations of the complete rounds.
-    func continueRounds() {
-        for round in exchange(&complete, with: []) { round.then.take()?(round) }
+    func continueRounds(until mustStop: () -> Bool) {
+        var rounds = exchange(&complete, with: [])[...]
+        while !mustStop(), let round = rounds.popFirst() { round.then.take()?(round) }
+        if !rounds.isEmpty { complete.insert(contentsOf: rounds, at: 0) }
     }
 
     private func distribute(_ reply: Span<UInt8>, of step: Step, otherwise: StepVerdict) {

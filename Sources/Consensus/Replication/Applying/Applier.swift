@@ -19,6 +19,9 @@ public struct Applier: ~Copyable {
     public var awaitsImage = false
     /// More entries are committed than one turn may apply.
     var hasMoreToApply = false
+    /// Slow commands have used up this replica's time, or it has completed a suspended entry. Nothing is applied before the next
+    /// `Replica.endTurn`, so that reads and snapshots find the state between two entries.
+    var hasYielded = false
     /// The last image had no memory for old values. Nothing is applied during the next one, so that it needs none.
     public internal(set) var pausesForImage = false
     var loadAhead = LoadAhead()
@@ -71,6 +74,10 @@ public struct Applier: ~Copyable {
         _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) -> LogIndex? {
         if pausesForImage || awaitsImage, state.context.keyspace.isImaging { return nil }
+        if hasYielded {
+            hasMoreToApply = state.applied < core.commit
+            return nil
+        }
         let tier = state.tier
         if !fetched.isEmpty {
             if let tier, loadAhead.holds(state.applied + 1, tier, isLeader: isLeader) { return nil }
@@ -89,7 +96,9 @@ public struct Applier: ~Copyable {
         while state.failure == nil, !Self.isPaused(state, delivery) {
             if let tier, loadAhead.scanLog(tier, isLeader: isLeader, core, state) { return nil }
             guard state.applied < core.commit else { break }
-            if state.context.reply.bytes.count > Self.undeliveredBytesMax, !delivery.replies.isEmpty
+            if hasYielded
+                || state.context.reply.bytes.count > Self.undeliveredBytesMax
+                    && !delivery.replies.isEmpty
             {
                 hasMoreToApply = true
                 break
@@ -105,14 +114,24 @@ public struct Applier: ~Copyable {
                 return hasMoreToApply || isFetching ? nil : next
             }
             let workBefore = state.context.writeWork
-            state.apply(
-                kind: kind, version: version, index: next, payload: work.readable, &delivery)
+            apply(kind: kind, version: version, work.readable, &state, &delivery)
             allowance.spend(state.context.writeWork - workBefore)
-            loggedBytes += work.count + ReplicationLimits.entryLogOverhead
             work.removeAll()
             scratch = work
         }
         return nil
+    }
+
+    /// Applies the next entry, or as much of it as `delivery.time` allows.
+    private mutating func apply(
+        kind: UInt8, version: UInt8, _ payload: Span<UInt8>, _ state: inout ReplicatedState,
+        _ delivery: inout Delivery
+    ) {
+        let wasSuspended = state.suspension != nil
+        if !wasSuspended { loggedBytes += payload.count + ReplicationLimits.entryLogOverhead }
+        state.apply(
+            kind: kind, version: version, index: state.applied + 1, payload: payload, &delivery)
+        if wasSuspended || delivery.time.isUsedUp { hasYielded = true }
     }
 
     private enum Lookup: Equatable {
@@ -194,7 +213,7 @@ public struct Applier: ~Copyable {
         let workBefore = state.context.writeWork
         do throws(DecodeError) {
             while entries.offset + state.context.writeWork - workBefore < bytes,
-                state.failure == nil, !Self.isPaused(state, delivery),
+                state.failure == nil, !Self.isPaused(state, delivery), !hasYielded,
                 let entry = try entries.next()
             {
                 // The state may have been replaced since the fetch began.
@@ -208,6 +227,7 @@ public struct Applier: ~Copyable {
                         return
                     }
                     apply(entry, core, &state, &delivery)
+                    if state.suspension != nil { return }
                 }
                 fetched[0].offset = start + entries.offset
             }
@@ -226,9 +246,6 @@ public struct Applier: ~Copyable {
                 "entry \(entry.index) of \(state.group) in the log on disk is of term \(entry.term), and not the one that is committed"
             return
         }
-        loggedBytes += entry.payload.count + ReplicationLimits.entryLogOverhead
-        state.apply(
-            kind: entry.kindRaw, version: entry.version, index: entry.index, payload: entry.payload,
-            &delivery)
+        apply(kind: entry.kindRaw, version: entry.version, entry.payload, &state, &delivery)
     }
 }

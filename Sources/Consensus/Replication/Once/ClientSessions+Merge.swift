@@ -2,8 +2,11 @@ internal import DequeModule
 public import Slots
 public import Store
 
-extension ClientSessions {
+extension ClientSessions: TenantPart {
     public func split(at slot: HashSlot) -> Self { self }
+    public func split(tenantsOf slots: SlotRange) -> Self { self }
+    public var tenantSlot: HashSlot? { nil }
+    public func hasLease(dueBy logTime: Int64) -> Bool { false }
 
     public static func merging(_ sources: [Source], into slots: SlotRange) -> Self {
         let inherited = sources.filter {

@@ -101,6 +101,10 @@ extension ReplicatedState {
     /// The ceilings for an entry that is proposed now.
     func ceilings(inTerm term: Term, _ moment: Moment) -> AllocationBudget.Ceilings? {
         guard let share = moment.memory else { return nil }
+        if holdsTenants {
+            return context.allocation.ceilings(
+                inTerm: term, soft: MemoryShare.unlimited, hard: share.tenants)
+        }
         let reserved = transactions.parts.values.reduce(0) { $0 + $1.reservedBytes }
         return context.allocation.ceilings(
             inTerm: term, soft: share.soft - reserved, hard: share.hard - reserved,

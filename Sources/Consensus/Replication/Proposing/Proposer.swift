@@ -36,6 +36,10 @@ public struct Proposer: ~Copyable {
     /// The last expiry entry; in the system group, the last entry that changes the date. The next one waits until it
     /// is applied.
     private var expiryIndex: LogIndex = 0
+    /// The end of the last stall of a peer that this replica has logged as an outage.
+    private var loggedStall = Instant(nanoseconds: .min)
+    /// Since when the expiry of an etcd lease waits for stalled peers.
+    private var expiryHeldSince: Instant?
     /// The last configuration entry, likewise.
     private var configurationIndex: LogIndex = 0
     /// The last entry that closes, reopens, splits or retires the group, likewise.
@@ -225,11 +229,25 @@ public struct Proposer: ~Copyable {
             let time = state.logTime(at: moment)
         else { return }
         let isDue = nextExpiry.map { $0 <= time.time } ?? false
+        let heldSince = expiryHeldSince.take() ?? moment.now
         guard isDue || time.ahead != state.context.keyspace.ahead else { return }
+        var expiry = ExpirePayload(time: time, atMost: ReplicationLimits.expirePerEntry)
+        let stall = state.holdsTenants ? moment.liveness.lastPeerStall : nil
+        if let stall {
+            // A renewal may be waiting at a stalled peer. Stalls that begin later do not count, or a dead lease could last forever.
+            if moment.liveness.isAnyPeerStalled(since: heldSince, now: moment.now),
+                state.hasLease(dueBy: time.time)
+            {
+                expiryHeldSince = heldSince
+                return
+            }
+            if stall > loggedStall { expiry.outageAge = Int((moment.now - stall).milliseconds) }
+        }
         var payload = ByteBuffer()
-        ExpirePayload(time: time, atMost: ReplicationLimits.expirePerEntry).encode(into: &payload)
+        expiry.encode(into: &payload)
         if propose(.expire, payload.readable, moment, &core, &effects) {
             expiryIndex = core.lastIndex
+            loggedStall = stall ?? loggedStall
         }
     }
 
@@ -256,7 +274,8 @@ public struct Proposer: ~Copyable {
 
     /// Proposes an entry that closes, reopens, splits or retires the group, one at a time.
     mutating func proposeSplitStep(
-        _ kind: EntryKind, into group: GroupID, at slot: HashSlot, _ moment: Moment,
+        _ kind: EntryKind, into group: GroupID, at slot: HashSlot, tenants: SlotRange? = nil,
+        _ moment: Moment,
         _ core: inout RaftCore, _ effects: inout RaftEffects, _ state: borrowing ReplicatedState
     ) -> Bool {
         // A script must not see its keys vanish.
@@ -267,7 +286,8 @@ public struct Proposer: ~Copyable {
         if kind == .retire {
             RetirePayload(time: time, child: group, term: core.term).encode(into: &payload)
         } else {
-            SplitPayload(time: time, group: group, slot: slot).encode(into: &payload)
+            SplitPayload(time: time, group: group, slot: slot, tenants: tenants).encode(
+                into: &payload)
         }
         guard propose(kind, payload.readable, moment, &core, &effects) else { return false }
         splitIndex = core.lastIndex

@@ -270,7 +270,7 @@ public struct Reader: ~Copyable {
             invariantFailed("a checked script is not in the table")
         }
         // The log tells whether its keys have moved, and lets it wait for locks.
-        guard ReplicatedState.owns(request, spec, state.slots),
+        guard state.owns(request, spec),
             !state.isLocked(reading: request, spec)
         else { return .needsLog }
         let isDone = scripts.read(
@@ -309,7 +309,7 @@ extension ReplicatedState {
             context.reply.error("ERR unreadable command")
             return .done
         }
-        guard Self.owns(request, spec, slots) else {
+        guard owns(request, spec) else {
             var own = Footprint()
             own.add(request, spec, sessionKey, in: slots)
             return own.keys.isEmpty ? .moved : .divided

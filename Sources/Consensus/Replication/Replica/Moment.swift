@@ -33,8 +33,10 @@ public struct MemoryShare: Equatable, Sendable {
     public let hard: Int
     /// Not divided among the groups, so that each can hold a large value. Nil if no node has a `maxmemory`.
     public let overshoot: Int?
+    /// The only limit of a tenant group, in the place of `hard`.
+    public let tenants: Int
 
-    public init(soft: Int, hard: Int, overshoot: Int? = nil) {
-        (self.soft, self.hard, self.overshoot) = (soft, hard, overshoot)
+    public init(soft: Int, hard: Int, overshoot: Int? = nil, tenants: Int = unlimited) {
+        (self.soft, self.hard, self.overshoot, self.tenants) = (soft, hard, overshoot, tenants)
     }
 }

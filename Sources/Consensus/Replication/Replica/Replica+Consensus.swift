@@ -140,6 +140,7 @@ extension Replica {
     /// Ends the turn: `effects` has all that the core wants done.
     public mutating func endTurn(_ moment: Moment) {
         appliedAtEndOfTurn = state.applied
+        applier.hasYielded = false
         proposer.endTurn()
         scripts.endTurn()
         reader.readIndex.freshness.slack = moment.liveness.slack

@@ -165,7 +165,7 @@ extension Replica {
         // there is time for it, because the second must wait for the log anyway.
         var isOpen = !isHeldByScripts
         if !isOpen, !isBatching || isRunningScript { isOpen = proposeRuns(moment) == .proposed }
-        if !isRunningScript { waiters.update(moment, &core, &state, &delivery) }
+        if !isBetweenStates { waiters.update(moment, &core, &state, &delivery) }
         if isOpen {
             knownExpiry = (stateExpiry, state.applied)
             if let settings { proposer.proposeSettings(settings, moment, &core, &effects, state) }
@@ -243,6 +243,7 @@ extension Replica {
 
     /// Begins or continues a batch with scripts, and proposes its entries when it is complete.
     private mutating func proposeScripts(_ moment: Moment) -> RunsOutcome {
+        guard mayRun(LoopShare.Source.scripts) else { return .waiting }
         let entry = nextEntry
         if !isRunningScript {
             guard entry.isSettled,

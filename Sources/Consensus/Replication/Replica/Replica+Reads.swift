@@ -45,7 +45,7 @@ extension Replica {
         if flags.contains(.watches) || flags.contains(.countsReplicas) { return .mustWait }
         // Queries take turns in a backlog of their own.
         if spec.traits.contains(.query) { return .mustWait }
-        guard state.hasSlots(upTo: slotsEnd), ReplicatedState.owns(request, spec, state.slots),
+        guard state.hasSlots(upTo: slotsEnd), state.owns(request, spec),
             !state.isLocked(reading: request, spec),
             state.context.requestValues(of: request, spec, in: database) == 0
         else { return .mustWait }
@@ -80,7 +80,7 @@ extension Replica {
         readStep step: Span<UInt8>, needsLease: Bool, limit: Int, _ moment: Moment,
         into output: inout ByteBuffer
     ) -> Bool {
-        guard hasState, !isWitness, !isRunningScript, state.failure == nil,
+        guard hasState, !isWitness, !isBetweenStates, state.failure == nil,
             !needsLease || canReadByLease(now: moment.now, liveness: moment.liveness),
             let clock = logTime(at: moment)?.time, state.requestValues(ofReadStep: step) == 0
         else { return false }
@@ -156,7 +156,7 @@ extension Replica {
     /// - Parameter defersPeers: backpressure: reads of other nodes wait until earlier replies to them have been sent.
     public mutating func serveReads(defersPeers: Bool, _ moment: Moment) {
         reader.prepare(core, state)
-        guard !reader.isEmpty, !isRunningScript else { return }
+        guard !reader.isEmpty, !isBetweenStates, mayRun(LoopShare.Source.reads) else { return }
         let clock = isLeader ? logTime(at: moment)?.time : nil
         guard clock != nil || servesFollowerReads else { return }
         state.context.keyspace.isFollowerRead = !isLeader
@@ -242,7 +242,7 @@ extension Replica {
         clock: Int64, hidesDueKeys: Bool, limit: Int, into output: inout ByteBuffer
     ) -> ReadOutcome {
         guard hasState, !isRunningScript, state.failure == nil, !state.isRetired,
-            ReplicatedState.owns(request, spec, state.slots)
+            state.owns(request, spec)
         else { return .mustWait }
         let time = state.context.keyspace.logTime
         let ahead = state.context.keyspace.ahead

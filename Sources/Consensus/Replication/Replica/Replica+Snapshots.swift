@@ -18,7 +18,7 @@ extension Replica {
 
     /// Begins an image of the state as it is now. Changed values are kept until the image includes them.
     public mutating func beginImage() -> StateImage {
-        invariant(hasState && !isRunningScript, "an image of an incomplete state")
+        invariant(hasState && !isBetweenStates, "an image of an incomplete state")
         invariant(!state.isRetired, "an image without the keys that a merge needs")
         applier.resetSnapshotCounts()
         if isWitness { return StateImage(outlineOf: state) }
@@ -87,8 +87,7 @@ extension Replica {
     /// Whether it has applied all entries that its leader has committed and those that its log had at the start, or must wait for a snapshot.
     public var hasReplayedLog: Bool {
         guard hasState else { return !isLoading }
-        return !core.isBehindLeader
-            && state.applied >= max(core.commit, min(core.lastIndex, applier.replayEnd))
+        return !core.isBehindLeader && state.applied >= core.commit && hasAppliedOldLog
     }
 
     public mutating func abandonLoading() { loader = nil }

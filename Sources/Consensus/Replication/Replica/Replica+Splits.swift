@@ -29,6 +29,15 @@ extension Replica {
         return true
     }
 
+    /// Logs that the tenants of these slots go to a new group. False when that is not possible yet.
+    public mutating func proposeSplit(into group: GroupID, tenants: SlotRange, _ moment: Moment)
+        -> Bool
+    {
+        proposer.proposeSplitStep(
+            .split, into: group, at: tenants.first, tenants: tenants, moment, &core, &effects, state
+        )
+    }
+
     /// Logs that the group takes no new cross-group transactions, because it is to be split at `slot`. Does nothing while
     /// that is not possible: watch `isClosedForSplit`.
     public mutating func proposeClosing(at slot: HashSlot, _ moment: Moment) {

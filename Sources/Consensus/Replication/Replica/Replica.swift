@@ -96,6 +96,8 @@ public struct Replica: ~Copyable {
 
     /// Whether a script spans several turns. The state must not be read meanwhile.
     public var isRunningScript: Bool { scripts.isRunning }
+    /// Whether the state is not that of one log index, because a script runs or an entry is partly applied (`EntrySuspension`).
+    public var isBetweenStates: Bool { isRunningScript || state.suspension != nil }
     /// Whether scripts wait, or one runs. The leader proposes nothing else then.
     public var isHeldByScripts: Bool { proposer.pending.hasScripts || isRunningScript }
 
@@ -111,7 +113,13 @@ public struct Replica: ~Copyable {
 
     /// A digest of the whole state, for comparing replicas at equal `applied`; nil while the state is incomplete.
     public func stateHash() -> UInt64? {
-        hasState && !isWitness && !isRunningScript ? state.hash() : nil
+        hasState && !isWitness && !isBetweenStates ? state.hash() : nil
+    }
+
+    /// Whether the group may run commands now, or must leave the loop to etcd tenants: see `LoopShare`.
+    public func mayRun(_ source: (UInt32) -> LoopShare.Source) -> Bool {
+        guard let share = timer?.share, group != .system, !state.holdsTenants else { return true }
+        return share.admits(source(group.raw))
     }
 
     mutating func abandonScripts() { scripts.abandon(lastIndex: core.lastIndex, &state) }
@@ -125,7 +133,7 @@ public struct Replica: ~Copyable {
     ///   - budget: for the replies, until the next call.
     ///   - readBytesMax: of entries from disk that are applied in one turn.
     ///   - turnsPerRead: for how many turns to read such entries at once.
-    /// - Returns: whether any was applied.
+    /// - Returns: whether any was applied, at least in part.
     public mutating func applyCommitted(
         _ allowance: inout ApplyAllowance, as here: Origin, budget: ReplyBudget, readBytesMax: Int,
         turnsPerRead: Int
@@ -134,13 +142,20 @@ public struct Replica: ~Copyable {
         delivery.budget = budget
         applier.hasMoreToApply = false
         guard hasState, !isRunningScript else { return false }
-        let before = state.applied
+        if state.applied < core.commit {
+            guard mayRun(LoopShare.Source.entries) else { return false }
+            if let timer { delivery.time = TimeShare(of: timer, length: timer.turnBudget) }
+        }
+        let before = (state.applied, state.suspension?.ordinal)
         if let missing = applier.apply(
             &allowance, sliceBytes: readBytesMax, isLeader: isLeader, core, &state, &delivery)
         {
             applier.fetch(from: missing, maxBytes: readBytesMax * turnsPerRead, &core, &effects)
         }
-        guard state.applied > before else { return false }
+        guard state.applied > before.0 || state.suspension?.ordinal != before.1 else {
+            return false
+        }
+        if state.suspension != nil { knownExpiry = nil }
         proposer.timeline.applied(upTo: state.applied)
         scripts.dropFlushed(state)
         return true
@@ -213,7 +228,8 @@ public struct Replica: ~Copyable {
 
     /// Whether work remains, so that the next turn should run at once.
     public var hasWork: Bool {
-        applier.hasMoreToApply || reader.hasMoreToServe || isRunningScript
+        applier.hasMoreToApply || reader.hasMoreToServe
+            || isRunningScript && timer?.share?.isPaused != true
             || isLeader && waiters.hasWork(core, state)
             || state.context.derivedState?.hasWork == true
     }
@@ -246,6 +262,9 @@ public struct Replica: ~Copyable {
         if core.isLeader, isWitness || !isAlone && checker.hasMoreToCheck(state) { return false }
         return core.mayQuiesce(now: moment.now, liveness: moment.liveness)
     }
+
+    /// Whether entries or reads are in flight.
+    public var hasRequests: Bool { state.applied < core.lastIndex || hasClients }
 
     private var hasClients: Bool {
         hasReplies || proposer.pendingBytes > 0 || isHeldByScripts || !reader.isEmpty

@@ -65,7 +65,10 @@ extension ScriptBatch {
         if !isIdle, isSeen, command.kind == .command || command.kind == .transaction,
             flags.isDisjoint(with: [.large, .scripted])
         {
-            return state.attempt(command, flags, random) ? .logged : .ends
+            let continues =
+                state.attempt(command, flags, random)
+                && state.context.timer?.share?.isPaused != true
+            return continues ? .logged : .ends
         }
         if verdict != .changed {
             try entry.notePossibleChanges(by: command, from: header.origin, state)
@@ -152,9 +155,9 @@ extension ScriptBatch {
         -> Bool
     {
         if isTransaction { return LoggedTransaction.owns(command, state.slots) }
-        if state.slots == .all { return true }
+        if state.slots == .all, state.context.movedTenants.isEmpty { return true }
         guard case .found(let spec) = CommandTable.resolve(command) else { return false }
-        return ReplicatedState.owns(command, spec, state.slots)
+        return state.owns(command, spec)
     }
 
     /// Logs that a command goes back to its origin, which runs it as a cross-group transaction.

@@ -31,8 +31,10 @@ extension ScriptRunner {
         let start = state.context.timer?.now
         let isDone = execute(&task, &state)
         if let start, let timer = state.context.timer {
-            task.time = task.time + (timer.now - start)
-            if isDone { timer.add(task.time, to: task.costKey) }
+            let time = timer.now - start
+            timer.share?.charge(time)
+            task.time = task.time + time
+            if isDone { timer.add(charged: task.time, to: task.costKey) }
         }
         swap(&state.context.reply, &task.reply)
         if !task.effects.lines.isEmpty { task.effects.takeLines(into: &logLines) }

@@ -22,15 +22,18 @@ struct TimePayload {
 }
 
 /// Payload of an entry of kind `expire`: `u8 version | log time | varint at most`. Deletes up to
-/// `atMost` keys that have expired by that time, earliest first.
+/// `atMost` keys that have expired by that time, earliest first. In a tenant group, `varint outageAge` may follow.
 struct ExpirePayload {
     var time: LogTime
     var atMost: Int
+    /// How many milliseconds ago a `PartEvent.outage` has ended.
+    var outageAge: Int?
 
     func encode(into bytes: inout ByteBuffer) {
         bytes.append(CommandPayload.version)
         time.encode(into: &bytes)
         bytes.append(varint: UInt64(atMost))
+        if let outageAge { bytes.append(varint: UInt64(outageAge)) }
     }
 
     init(time: LogTime, atMost: Int) {
@@ -43,6 +46,7 @@ struct ExpirePayload {
         try reader.expectVersion()
         time = try LogTime(from: &reader)
         atMost = try reader.readCount()
+        if reader.remaining > 0 { outageAge = Int(clamping: try reader.readVarint()) }
     }
 }
 
@@ -80,7 +84,8 @@ struct FragmentPayload: ~Escapable {
     }
 }
 
-/// Payload of an entry of kind `split`: `u8 version | log time | varint new group | u16 its first slot`.
+/// Payload of an entry of kind `split`: `u8 version | log time | varint new group | u16 its first slot`. For a tenant group, that
+/// is `SlotRange.encodedFirst`, and its last slot follows.
 ///
 /// One of kind `closing` has the same form. Its group is the partner of a merge, and otherwise 0.
 public struct SplitPayload {
@@ -92,18 +97,22 @@ public struct SplitPayload {
     public let group: GroupID
     /// Its first slot.
     public let slot: HashSlot
+    /// Its slots, if it is a tenant group.
+    public let tenants: SlotRange?
 
     func encode(into bytes: inout ByteBuffer) {
         bytes.append(CommandPayload.version)
         time.encode(into: &bytes)
         bytes.append(varint: UInt64(group.raw))
-        bytes.append(littleEndian: slot.raw)
+        bytes.append(littleEndian: tenants?.encodedFirst ?? slot.raw)
+        if let tenants { bytes.append(littleEndian: tenants.last.raw) }
     }
 
-    init(time: LogTime, group: GroupID, slot: HashSlot) {
+    init(time: LogTime, group: GroupID, slot: HashSlot, tenants: SlotRange? = nil) {
         self.time = time
         self.group = group
         self.slot = slot
+        self.tenants = tenants
     }
 
     /// Reads the payload of an entry of kind `split` or `closing`.
@@ -113,8 +122,9 @@ public struct SplitPayload {
         time = try LogTime(from: &reader)
         group = GroupID(try reader.readNumber("group"))
         let slot: UInt16 = try reader.read()
-        guard slot < UInt16(HashSlot.count) else { throw .invalid("slot") }
-        self.slot = HashSlot(slot)
+        tenants =
+            slot < HashSlot.count ? nil : try SlotRange(encodedFirst: slot, last: reader.read())
+        self.slot = tenants?.first ?? HashSlot(slot)
     }
 }
 

@@ -64,8 +64,17 @@ public final class OfflineState {
     }
 
     /// A state without keys for another group, with what all groups have in common: scripts, functions and index definitions.
-    public func emptySibling(_ group: GroupID, slots: SlotRange, seed: SipHash) -> OfflineState {
+    ///
+    /// - Parameter tenantGroups: the slots of the cluster's tenant groups, ascending.
+    public func emptySibling(
+        _ group: GroupID, slots: SlotRange, tenantGroups: [SlotRange], seed: SipHash
+    ) -> OfflineState {
         let sibling = OfflineState(of: group, slots: slots, seed: seed)
+        guard !slots.holdsTenants else {
+            sibling.state.context.keyspace.notifyParts(.lost)
+            return sibling
+        }
+        sibling.state.context.movedTenants = tenantGroups
         sibling.state.context.scripts = state.context.scripts
         for var part in state.context.keyspace.extensions.parts {
             // Whatever belongs to a slot is split off.

@@ -10,7 +10,8 @@ public import Tiering
 /// without a tier all values, too.
 ///
 /// Keys carry over, and what each part keeps in `merging`: scripts and client sessions. What concerns the old nodes' commands does not: deduplication, reassembly
-/// and transactions, which are resolved first. Key affinity is relearned.
+/// and transactions, which are resolved first. Key affinity is relearned. Etcd tenants join the keys of their slots, and the new
+/// cluster splits them off again.
 public final class Redivision {
     private let seed: SipHash
     private let sources: [ClusterMap.Group]
@@ -25,7 +26,7 @@ public final class Redivision {
     private var loaded: [[any StatePart]] = []
     private var spiller = OfflineSpiller()
 
-    /// - Parameter sources: the old groups, which cover all slots in ascending order.
+    /// - Parameter sources: the old tenant groups, and then the groups that cover all slots in ascending order.
     public init(of sources: [ClusterMap.Group], seed: SipHash) {
         self.seed = seed
         self.sources = sources
@@ -57,12 +58,15 @@ public final class Redivision {
         state.resetParts()
         // That has brought back the slots that the group lost in splits.
         state.own(sources[loaded.count - 1].slots)
-        var keys = takeAllKeys()
-        guard let source = sources.dropFirst(loaded.count).first else {
-            swap(&keys, &state.context.keyspace)
-            return state.own(.all)
+        if !state.holdsTenants {
+            var keys = takeAllKeys()
+            guard loaded.count < sources.count else {
+                swap(&keys, &state.context.keyspace)
+                return state.own(.all)
+            }
+            earlier = consume keys
         }
-        earlier = consume keys
+        let source = sources[loaded.count]
         var next = Self.emptyState(GroupID(source.id), source.slotsAtBirth, seed)
         swap(&next.context.keyspace, &state.context.keyspace)
         next.own(source.slotsAtBirth)
@@ -100,6 +104,7 @@ public final class Redivision {
         for (position, first) in loaded[0].enumerated() {
             part.replace(merging(first, at: position, into: slots))
         }
+        part.context.movedTenants = []
         try part.writeImage(chunkBytes: chunkBytes, body)
     }
 
@@ -107,7 +112,9 @@ public final class Redivision {
     private func merging<Part: StatePart>(_: Part, at position: Int, into slots: SlotRange)
         -> any StatePart
     {
-        Part.merging(zip(sources, loaded).map { ($0.slots, $1[position] as! Part) }, into: slots)
+        let all: [Part.Source] = zip(sources, loaded).map { ($0.slots, $1[position] as! Part) }
+        return Part.merging(
+            all.filter { !$0.slots.holdsTenants || $0.part is any TenantPart }, into: slots)
     }
 
     private static func emptyState(

@@ -6,9 +6,22 @@ internal import RESP
 internal import Raft
 internal import Store
 
+/// How far a replica has come in an entry of slow commands that it continues in a later turn.
+///
+/// Replicas stop at different places, so nothing may change the replicated state meanwhile. Whatever needs the state as of one
+/// index must wait, too: images, digests, and the reads that report an index.
+struct EntrySuspension {
+    /// The bytes of the payload from the current run on.
+    let bytesLeft: Int
+    /// The commands that were applied: of that run, and of the whole entry.
+    let commands: Int
+    let ordinal: UInt64
+}
+
 // Only committed entries change the state, in log order.
 extension ReplicatedState {
-    /// Applies a committed entry. What it means for this node goes to `delivery`.
+    /// Applies a committed entry. What it means for this node goes to `delivery`. If `delivery.time` runs out, this leaves a
+    /// `suspension`, and must be called again with the same entry.
     mutating func apply(
         kind: UInt8, version: UInt8, index: LogIndex, payload: Span<UInt8>,
         _ delivery: inout Delivery
@@ -29,8 +42,10 @@ extension ReplicatedState {
         {
             context.journal = nil
         }
-        context.keyspace.sweepEditLogs()
-        if context.retained.isOn { context.retained.expire(now: context.keyspace.logTime) }
+        if suspension == nil {
+            context.keyspace.sweepEditLogs()
+            if context.retained.isOn { context.retained.expire(now: context.keyspace.logTime) }
+        }
         guard version == EntryRecord.formatVersion, let kind = EntryKind(rawValue: kind) else {
             failure =
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
@@ -47,7 +62,9 @@ extension ReplicatedState {
             case .nodes: try applyNodes(payload)
             // The consensus core has used the new members since the entry was appended.
             case .membership: break
-            case .commands: try applyCommands(payload, &delivery)
+            case .commands:
+                try applyCommands(payload, &delivery)
+                if suspension != nil { applied = index - 1 }
             case .time: advance(to: try TimePayload(decoding: payload).time)
             case .expire: try applyExpiry(payload)
             case .evict: try applyEviction(payload)
@@ -56,11 +73,7 @@ extension ReplicatedState {
                 delivery.checkDigests.append(
                     (index, consistencyCheck(try ConsistencyCheckPayload(decoding: payload))))
             case .configuration: try applySettings(payload)
-            case .split:
-                context.history?.noteWriteOfAll()
-                context.journal?.truncate(upTo: index)
-                context.keyspace.closeEditLogs()
-                try applySplit(payload, &delivery)
+            case .split: try applySplit(payload, &delivery)
             case .closing: try applyClosing(payload)
             case .retire: try applyRetire(payload)
             case .affinity: try applyAffinity(payload)
@@ -104,6 +117,9 @@ extension ReplicatedState {
     private mutating func applyExpiry(_ payload: Span<UInt8>) throws(DecodeError) {
         let expiry = try ExpirePayload(decoding: payload)
         advance(to: expiry.time)
+        if let age = expiry.outageAge {
+            context.keyspace.notifyParts(.outage(endedAt: context.keyspace.logTime - Int64(age)))
+        }
         context.keyspace.notifyParts(.timePassed(logTime: context.keyspace.logTime))
         let time = min(context.keyspace.logTime, transactions.expiryLimit)
         let count = expiry.atMost
@@ -149,18 +165,25 @@ extension ReplicatedState {
     ) throws(DecodeError) {
         var reader = ByteReader(payload)
         let (time, seed, ceilings) = try CommandPayload.readHeader(from: &reader)
-        advance(to: time)
+        var (done, ordinal): (Int, UInt64) = (0, 0)
+        if let resumed = suspension.take() {
+            _ = try reader.readBytes(reader.remaining - resumed.bytesLeft)
+            (done, ordinal) = (resumed.commands, resumed.ordinal)
+        } else {
+            advance(to: time)
+        }
         context.allocation.beginEntry(with: ceilings)
-        var ordinal: UInt64 = 0
         let hasSkips = !skipList.isEmpty
         while reader.remaining > 0 {
+            let bytesLeft = reader.remaining
             let run = try RunHeader(from: &reader)
-            deduplication.confirm(run.replied, by: run.origin)
+            if done == 0 { deduplication.confirm(run.replied, by: run.origin) }
             if run.origin.isOfWaiters {
                 try meetWaiters(run, &reader, in: payload, &delivery)
                 continue
             }
-            for offset in 0..<run.count {
+            for _ in 0..<done { _ = try LoggedCommand(from: &reader) }
+            for offset in exchange(&done, with: 0)..<run.count {
                 if offset % Keyspace.expectedKeysMax == 0 {
                     prefetchKeys(of: min(run.count - offset, Keyspace.expectedKeysMax), reader)
                 }
@@ -180,6 +203,11 @@ extension ReplicatedState {
                 if !present.isEmpty { try serveWritten(in: payload, &delivery) }
                 // Those that have waited for this very command.
                 if isOwn { executePlacedReads(seed: ~(seed ^ ordinal), &delivery) }
+                if reader.remaining > 0, delivery.time.isUsedUp {
+                    suspension = EntrySuspension(
+                        bytesLeft: bytesLeft, commands: offset + 1, ordinal: ordinal)
+                    return
+                }
             }
         }
         if !present.isEmpty { present.removeAll() }

@@ -1,8 +1,8 @@
 internal import Bytes
-internal import Commands
+public import Commands
 internal import PeerProtocol
 public import RESP
-internal import Slots
+public import Slots
 
 extension CommandContext {
     /// Sets what a command brings along from its client.
@@ -133,7 +133,7 @@ extension ReplicatedState {
         else {
             invariantFailed("a command in the log that is not in the table")
         }
-        guard owns(request, spec, slots) else { return .moved }
+        guard context.owns(request, spec, in: slots) else { return .moved }
         let outcome = spec.run(&context, request)
         invariant(outcome == .done, "a command in the log did not finish")
         return .complete
@@ -146,7 +146,33 @@ extension ReplicatedState {
         return slots.last.raw + 1 == end
     }
 
-    /// Whether the keys of a command are in the slots. The client's node may have chosen the group by an older map.
+    /// Whether the group has the keys or the tenant of a command. The client's node may have chosen it by an older map.
+    func owns(_ request: Request, _ spec: CommandSpec) -> Bool {
+        context.owns(request, spec, in: slots)
+    }
+}
+
+extension CommandContext {
+    /// - Parameter slots: the group's.
+    fileprivate func owns(_ request: Request, _ spec: CommandSpec, in slots: SlotRange?) -> Bool {
+        guard spec.hasOwnNamespace, let slot = spec.slot(ofTenantIn: request) else {
+            return ReplicatedState.owns(request, spec, slots)
+        }
+        return hasTenants(at: slot, in: slots)
+    }
+}
+
+extension CommandSpec {
+    /// The slot of the etcd tenant that a command with `hasOwnNamespace` names in the place of a key.
+    public func slot(ofTenantIn request: Request) -> HashSlot? {
+        var slot: HashSlot?
+        keys.forEachKey(of: request) { slot = HashSlot.of(key: request[$0]) }
+        return slot
+    }
+}
+
+extension ReplicatedState {
+    /// Whether the keys of a command are in the slots.
     static func owns(_ request: Request, _ spec: CommandSpec, _ slots: SlotRange?) -> Bool {
         guard let slots, slots.count < HashSlot.count, case .keyed = spec.scope else { return true }
         var owned = true

@@ -4,7 +4,7 @@ internal import Raft
 /// The *outline* of a state is all that a witness keeps of it: the group's slots. It takes the place of a `StateImage` in a
 /// witness's snapshots.
 ///
-///     u32 length of the rest | u8 128 | varint group | u16 last slot, if the group was split or has retired
+///     u32 length of the rest | u8 128 | varint group | `OwnedSlots`, if the group was split or has retired
 ///         | varint child, index and term, if it has retired
 ///
 /// No image has the version 128. So whoever expects keys fails to load an outline, and cannot take it for an empty keyspace.

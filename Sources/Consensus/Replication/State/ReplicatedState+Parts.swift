@@ -17,7 +17,9 @@ extension ReplicatedState {
     }
 
     var ownedSlots: OwnedSlots {
-        OwnedSlots(last: slots?.last.raw ?? 0, isUnused: slots == slotsAtBirth)
+        OwnedSlots(
+            last: slots?.last.raw ?? 0, isAsAtBirth: slots == slotsAtBirth,
+            movedTenants: context.movedTenants)
     }
 
     /// Replaces the part of the same type.
@@ -30,7 +32,9 @@ extension ReplicatedState {
         case let part as ScriptRegistry: context.scripts.restore(part)
         case let part as OwnedSlots:
             guard let slots = slotsAtBirth else { break }
-            own(part.isUnused ? slots : SlotRange(slots.first, HashSlot(part.last)))
+            let isWhole = part.isAsAtBirth || slots.holdsTenants
+            own(isWhole ? slots : SlotRange(slots.first, HashSlot(part.last)))
+            context.movedTenants = part.movedTenants
         case let part as TransactionState:
             transactions = part.table
             lockQueue = part.lockQueue
@@ -85,19 +89,51 @@ extension EncodedMap: UninheritedPart {
     func feed(into hash: inout StateHash) { if let bytes { hash.feed(bytes.span) } }
 }
 
-/// Where a group's slots end. It is unused until the group is split.
+/// Where a group's slots end, and which of them have lost their tenants. It is unused until the group is split.
+///
+///     u16 last slot, plus 32768 if this follows: varint ranges, each u16 `SlotRange.encodedFirst` | u16 last slot
 struct OwnedSlots {
+    private static let movedTenantsFlag: UInt16 = 1 << 15
+
     var last: UInt16 = 0
-    var isUnused = true
+    var isAsAtBirth = true
+    var movedTenants: [SlotRange] = []
 }
 
-extension OwnedSlots: UninheritedPart {
-    func encode(into image: inout ByteBuffer) { image.append(littleEndian: last) }
+extension OwnedSlots: StatePart {
+    var isUnused: Bool { isAsAtBirth && movedTenants.isEmpty }
 
-    init(decoding reader: inout ByteReader) throws(DecodeError) {
-        self.init(last: try reader.read(), isUnused: false)
+    func encode(into image: inout ByteBuffer) {
+        guard !movedTenants.isEmpty else { return image.append(littleEndian: last) }
+        image.append(littleEndian: last | Self.movedTenantsFlag)
+        image.append(varint: UInt64(movedTenants.count))
+        for range in movedTenants {
+            image.append(littleEndian: range.encodedFirst)
+            image.append(littleEndian: range.last.raw)
+        }
     }
 
-    func feed(into hash: inout StateHash) { hash.feed(Int(last)) }
+    init(decoding reader: inout ByteReader) throws(DecodeError) {
+        let word: UInt16 = try reader.read()
+        self.init(last: word & ~Self.movedTenantsFlag, isAsAtBirth: false)
+        guard word != last else { return }
+        for _ in 0..<(try reader.readCount()) {
+            movedTenants.append(try SlotRange(encodedFirst: reader.read(), last: reader.read()))
+        }
+    }
+
+    // Tenants never come back, so a range may stay listed in groups that do not have its slots.
+
+    func split(at slot: HashSlot) -> Self { Self(movedTenants: movedTenants) }
+
+    static func merging(_ sources: [Source], into slots: SlotRange) -> Self {
+        Self(movedTenants: Set(sources.flatMap(\.part.movedTenants)).sorted { $0.first < $1.first })
+    }
+
+    func feed(into hash: inout StateHash) {
+        hash.feed(Int(last))
+        for range in movedTenants { hash.feed(Int(range.first.raw)) }
+    }
+
     func feed(_ slice: CheckedSlice, into hash: inout StateHash) {}
 }

@@ -50,6 +50,8 @@ public struct ReplicatedState: ~Copyable {
 
     /// Set when no further entry can be applied, with the reason.
     public internal(set) var failure: String?
+    /// Set while only a part of the entry after `applied` has been applied.
+    var suspension: EntrySuspension?
     /// Scratch space for decoding commands. It holds nothing between commands.
     var arguments = ArgumentDecoder()
     var sampler = AffinitySampler()
@@ -93,7 +95,8 @@ public struct ReplicatedState: ~Copyable {
         invariant(slots != nil || group == .system, "a group without slots")
         invariant(map == nil || group == .system, "a group of keys has a map of the cluster")
         invariant(context.argumentOwner == nil, "a command is over, and its bytes are kept")
-        invariant(present.isEmpty, "an entry is applied, and its waiters are kept")
+        invariant(
+            present.isEmpty || suspension != nil, "an entry is applied, and its waiters are kept")
         invariant(context.attempt == nil, "a command without a waiter may be made to wait")
         invariant(
             context.keyspace.ahead == 0 || context.keyspace.logTime > 0,
@@ -110,6 +113,8 @@ public struct ReplicatedState: ~Copyable {
     /// Clears the state before a snapshot is loaded.
     mutating func reset() {
         resetParts()
+        suspension = nil
+        present.removeAll()
         discardInheritance()
         retirement = nil
         if context.keyspace.isImaging { context.keyspace.abandonImage() }

@@ -1,6 +1,6 @@
 /// The memory that a node has for the replies that a replica produces between two deliveries.
 ///
-/// An entry is applied as a whole, and a few kilobytes of commands can yield gigabytes of replies. So beyond the budget,
+/// Applying an entry cannot wait for clients, and a few kilobytes of commands can yield gigabytes of replies. So beyond the budget,
 /// replies are discarded, and their clients disconnected. The commands take effect all the same.
 public struct ReplyBudget {
     /// The state of the replies that are queued for peers.

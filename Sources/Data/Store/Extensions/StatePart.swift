@@ -62,6 +62,16 @@ public protocol StatePart {
     func makeDerivedState() -> (any DerivedState)?
 }
 
+/// A part of which a share goes to a tenant group, when that is split off. A tenant group's other parts begin empty.
+public protocol TenantPart: StatePart {
+    /// The slot of one of its tenants; nil if it has none.
+    var tenantSlot: HashSlot? { get }
+    /// Whether `PartEvent.timePassed` with this log time might revoke a lease.
+    func hasLease(dueBy logTime: Int64) -> Bool
+    /// Returns the part of a new tenant group with these slots.
+    mutating func split(tenantsOf slots: SlotRange) -> Self
+}
+
 /// What log entries other than a feature's own commands mean to its part.
 public enum PartEvent {
     /// Database 0 was flushed in the group whose slots begin with `firstSlot`.
@@ -71,6 +81,10 @@ public enum PartEvent {
     /// The group was rebuilt from a backup or from a minority, so acknowledged writes may be lost. The version is the new
     /// cluster's; 0 if version 0.1 has made it.
     case restored(unixMilliseconds: Int64, clusterVersion: UInt32)
+    /// This empty state replaces that of a tenant group which no node has any more. `restored` follows.
+    case lost
+    /// Until this log time, a node could not serve its clients. Only tenant groups log this.
+    case outage(endedAt: Int64)
     /// The leader logs this for as long as a deadline is due.
     case timePassed(logTime: Int64)
 }

@@ -1,6 +1,7 @@
 public import CommandTasks
 public import Commands
 internal import RESP
+internal import Slots
 public import Store
 internal import Tenants
 
@@ -9,12 +10,14 @@ public enum Etcd: NodeFeature {
     public static var parts: [any StatePart] { [TenantTable()] }
     public static func makeService() -> any NodeService { EtcdService() }
 
-    /// `SKEIN.FEED TENANTS` returns the names of the group's tenants.
+    /// `SKEIN.FEED TENANTS` returns the names of the group's tenants, and then the first slot of each tenant group that was
+    /// split off it.
     public static func feed(_ verb: String, _ context: inout CommandContext) -> Bool {
         guard verb == "tenants" else { return false }
         let names = context.keyspace[TenantTable.self].names
-        context.reply.array(names.count)
+        context.reply.array(names.count + context.movedTenants.count)
         for name in names { context.reply.bulk(name.span) }
+        for slots in context.movedTenants { context.reply.integer(Int64(slots.first.raw)) }
         return true
     }
 

@@ -11,8 +11,7 @@ extension Etcd {
             let parsed = try EtcdRequest(request)
             switch parsed.action {
             case .query(let query):
-                let tenant =
-                    context.keyspace[TenantTable.self][parsed.tenant] ?? Tenant(name: parsed.tenant)
+                let tenant = context.keyspace[TenantTable.self].tenant(parsed.tenant)
                 try run(query, on: tenant, within: parsed.scope, &context)
             case .change(let change):
                 invariant(context.mode == .apply, "a tenant is changed outside the log")

@@ -30,11 +30,8 @@ extension EtcdService {
     ) -> ServiceStep {
         var numbers: [(String, Int)] = []
         if let group = context.group(ofTenant: name), let table = tenants(of: group, replicas) {
-            let tenant = table[name] ?? Tenant(name: name)
-            numbers = [
-                ("revision", Int(tenant.revision)), ("compacted", Int(tenant.oldestEvent)),
-                ("keys", tenant.keyCount), ("bytes", tenant.bytes), ("quota", tenant.quota),
-            ]
+            let tenant = table.tenant(name)
+            numbers = tenant.numbers + [("compacted", Int(tenant.oldestEvent))]
         }
         let syncs = context.diagnostics.host.syncTimes
         // About the bounds of etcd's buckets, a millisecond to eight seconds.
@@ -79,15 +76,9 @@ extension EtcdService {
                 ("group", Int(group.raw)),
             ]
             if let tenants = tenants(of: group, replicas) {
-                let tenant = tenants[name] ?? Tenant(name: name)
-                fields += [
-                    ("leads", replicas[group].isLeader ? 1 : 0),
-                    ("revision", Int(tenant.revision)), ("keys", tenant.keyCount),
-                    ("bytes", tenant.bytes),
-                    ("quota", tenant.quota), ("leases", tenant.leaseCount),
-                    ("nospace", tenant.hasNoSpace ? 1 : 0),
-                    ("importing", tenant.phase == .importing ? 1 : 0),
-                ]
+                fields.append(("leads", replicas[group].isLeader ? 1 : 0))
+                fields += tenants.tenant(name).numbers
+                fields.append(("memory_full", context.growthRefusal(in: group) == .memory ? 1 : 0))
             }
             all.append((name.span.text, fields))
         }
@@ -100,5 +91,15 @@ extension EtcdService {
             !replicas[group].isWitness
         else { return nil }
         return replicas[group].state.context.keyspace[TenantTable.self]
+    }
+}
+
+extension Tenant {
+    fileprivate var numbers: [(String, Int)] {
+        [
+            ("revision", Int(revision)), ("keys", keyCount), ("bytes", bytes), ("quota", quota),
+            ("leases", leaseCount), ("nospace", hasNoSpace ? 1 : 0),
+            ("importing", phase == .importing ? 1 : 0),
+        ]
     }
 }

@@ -1,6 +1,7 @@
 internal import Access
 internal import AccessControl
 internal import Bytes
+internal import Cluster
 internal import CommandTasks
 internal import Commands
 internal import NodeCore
@@ -120,13 +121,17 @@ extension LocalReplicas {
     /// A node cannot tell by itself which entries of that log are committed, so after a restart this takes a quorum.
     fileprivate func committedTenant(_ name: [UInt8], _ context: borrowing NodeContext) -> Tenant? {
         // The map may not show a split or a merge yet, and the tenant would then pass for an empty one.
-        guard let group = context.group(ofTenant: name), hasKeys(of: group),
+        guard var group = context.group(ofTenant: name) else { return nil }
+        // The quorum may have been lost before the tenant could be split off.
+        if !contains(group), let parent = context.map?.group(group.raw)?.parent {
+            group = GroupID(parent)
+        }
+        guard hasKeys(of: group),
             servers(of: group, context).contains(context.id), self[group].hasState,
             self[group].state.applied > 0, self[group].hasAppliedOldLog,
             !self[group].state.isRetired,
-            self[group].state.slots?.contains(HashSlot.of(key: name.span)) == true
+            self[group].state.hasTenants(at: HashSlot.of(key: name.span))
         else { return nil }
-        return self[group].state.context.keyspace.committed(TenantTable.self)[name]
-            ?? Tenant(name: name)
+        return self[group].state.context.keyspace.committed(TenantTable.self).tenant(name)
     }
 }

@@ -41,7 +41,7 @@ final class EtcdService: NodeService {
         switch (request.word(2), request.count) {
         case ("etcd", _): heartbeat(request, replicas, context)
         case ("members", 4): list(context.map?.members ?? [], serving: request.text(3))
-        case ("health", 4): .task(HealthCheck(of: request.arguments[3], replicas, context))
+        case ("health", 4): HealthCheck(of: request.arguments[3], replicas, context).step
         case ("metrics", 4): metrics(of: request.arguments[3], replicas, context)
         default: nil
         }
@@ -79,15 +79,20 @@ final class EtcdService: NodeService {
         let isMember = context.map != nil && !context.cluster.isExpelled
         let listeners = isMember ? context.configuration.etcd.listeners : []
         var writer = ReplyWriter()
-        writer.array(5)
+        writer.array(6)
         writer.integer(max(1, Int64((context.map?.clusterID.low ?? 0) >> 1)))
         writer.integer(max(1, Int64(context.id.raw)))
         writer.bulk(context.configuration.nodeName)
         writer.array(listeners.count)
         for listener in listeners {
             let group = context.group(ofTenant: Array(listener.tenant.utf8)) ?? .system
-            let isAvailable = health.groups[group]?.state.isAvailable == true
-            let leader = isAvailable ? replicas.leader(of: group, context) : nil
+            // A script can delay the split that creates the group, which is no reason to cancel watches.
+            let parent = context.map?.group(group.raw)?.parent.map { GroupID($0) }
+            var leader: NodeID?
+            for each in [group, parent ?? group]
+            where leader == nil && health.groups[each]?.state.isAvailable == true {
+                leader = replicas.leader(of: each, context)
+            }
             writer.array(4)
             writer.bulk(listener.tenant)
             writer.integer(Int64(listener.port))
@@ -95,6 +100,9 @@ final class EtcdService: NodeService {
             writer.integer(Int64(leader?.raw ?? 0))
         }
         writer.integer(context.configuration.busyLimit.milliseconds)
+        let isProtected =
+            context.configuration.protectedMode && context.access.users.anonymous != nil
+        writer.integer(isProtected ? 1 : 0)
         let bytes = writer.bytes.copyBytes()
         return .reply { $0.raw(bytes.span) }
     }
@@ -172,12 +180,8 @@ struct PortStates {
 extension NodeContext {
     /// Nil before there is a cluster.
     func group(ofTenant name: [UInt8]) -> GroupID? {
-        map.map { GroupID($0.group(for: HashSlot.of(key: name.span))) }
+        cluster.hasMap ? cluster.group(ofTenantsAt: HashSlot.of(key: name.span)) : nil
     }
-}
-
-extension ServiceStep {
-    fileprivate static func task(_ task: HealthCheck) -> Self { .task { _ in task } }
 }
 
 /// A member's etcd directives.

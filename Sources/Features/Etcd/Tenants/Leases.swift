@@ -73,9 +73,11 @@ struct Leases {
     /// The log time at which the leases need an entry.
     var deadline: Int64 {
         if outageEndedAt == Self.pending || restartedAt == Self.pending { return 0 }
-        guard let first = byDeadline.first else { return .max }
-        return min(first.deadline + (clock?.lag ?? 0), clock?.dueAt ?? .max)
+        return byDeadline.first == nil ? .max : min(firstExpiry, clock?.dueAt ?? .max)
     }
+
+    /// The log time before which no lease expires.
+    var firstExpiry: Int64 { byDeadline.first.map { $0.deadline + (clock?.lag ?? 0) } ?? .max }
 
     /// Returns the lease time at a log time. Call `schedule` after the changes that are made at that time.
     mutating func advance(to logTime: Int64) -> Int64 {
@@ -83,6 +85,12 @@ struct Leases {
         let now = logTime - (clock?.lag ?? 0)
         if stopped >= TenantLimits.outageMilliseconds { outageEndedAt = now }
         return now
+    }
+
+    /// Clients of one node could not renew their leases until a log time, although the group has logged entries.
+    mutating func noteOutage(endedAt logTime: Int64) {
+        guard let lag = clock?.lag, outageEndedAt != Self.pending else { return }
+        outageEndedAt = max(outageEndedAt, logTime - lag)
     }
 
     mutating func schedule(after logTime: Int64) {

@@ -1,6 +1,13 @@
 // Deleting, importing and restoring replace a tenant's contents without events. Each ends at a revision that no client
 // has seen here, with all history compacted, so that every watcher fails and reads its keys again.
 extension Tenant {
+    /// A tenant that does not exist, and repeats no revision or term of another.
+    init(name: [UInt8], succeeding other: Tenant) {
+        self.init(name: name)
+        jump(to: other.revision)
+        term = other.term
+    }
+
     /// Deletes the contents and the settings, provided that no key has changed since the caller looked.
     public mutating func drop(at expected: Int64) throws(TenantError) {
         guard phase == .serving || phase == .importing else { return }

@@ -7,8 +7,9 @@ public import Tiering
 /// `TenantTable+Image.swift` the format.
 ///
 /// Eviction and FLUSHALL see only keys, so they never touch a tenant.
-public struct TenantTable: StatePart {
-    /// By name. It includes deleted tenants, which remember their revision.
+public struct TenantTable: TenantPart {
+    /// By name. It includes deleted tenants, which remember their revision. In the replacement of a lost group, a deleted
+    /// tenant without a name does that for all whose names are lost, too.
     public private(set) var all: [Tenant] = []
     /// What this node knows besides; nil until there is a tenant.
     private(set) var local: Local?
@@ -44,6 +45,11 @@ public struct TenantTable: StatePart {
         return isFound ? all[rank] : nil
     }
 
+    /// One that was never written is empty.
+    public func tenant(_ name: [UInt8]) -> Tenant {
+        self[name] ?? self[[]].map { Tenant(name: name, succeeding: $0) } ?? Tenant(name: name)
+    }
+
     /// Changes a tenant in place. One that does not exist is added if `body` creates it.
     public mutating func change<Result>(
         _ name: [UInt8], _ body: (inout Tenant) throws(TenantError) -> Result
@@ -51,7 +57,7 @@ public struct TenantTable: StatePart {
         let (rank, isFound) = rank(of: name)
         if isFound { return try change(at: rank, body) }
         guard all.count < TenantLimits.tenantsMax else { throw .tooManyTenants }
-        var tenant = Tenant(name: name)
+        var tenant = tenant(name)
         let result = try body(&tenant)
         guard tenant.phase != .absent else { return result }
         if local == nil { local = Local() }
@@ -77,12 +83,18 @@ public struct TenantTable: StatePart {
 
     public var deadline: Int64? { earliestDeadline < .max ? earliestDeadline : nil }
 
+    public func hasLease(dueBy logTime: Int64) -> Bool {
+        all.contains { $0.phase == .serving && $0.leases.firstExpiry <= logTime }
+    }
+
     public var keyCount: Int { all.reduce(0) { $0 + $1.keyCount } }
 
     public mutating func handle(_ event: PartEvent) {
         switch event {
         case .flushed: return
+        case .lost: self = TenantTable([Tenant(name: [])])
         case .elected: for at in all.indices { all[at].noteElection() }
+        case .outage(let end): for at in all.indices { all[at].leases.noteOutage(endedAt: end) }
         case .restored(let date, let version):
             for at in all.indices {
                 all[at].noteRestore(unixMilliseconds: date, clusterVersion: version)
@@ -111,8 +123,18 @@ public struct TenantTable: StatePart {
         return upper
     }
 
+    public var tenantSlot: HashSlot? { all.first { $0.phase != .absent }?.slot }
+
+    public mutating func split(tenantsOf slots: SlotRange) -> TenantTable {
+        let moved = TenantTable(all.filter { slots.spans($0.slot) })
+        self = TenantTable(all.filter { !slots.spans($0.slot) })
+        return moved
+    }
+
     public static func merging(_ sources: [Source], into slots: SlotRange) -> TenantTable {
-        let tenants = sources.flatMap(\.part.all).filter { slots.contains($0.slot) }
+        let tenants = sources.flatMap(\.part.all).filter {
+            slots.contains($0.slot) && !$0.name.isEmpty
+        }
         return TenantTable(tenants.sorted { $0.name.precedes($1.name) })
     }
 

@@ -69,7 +69,7 @@ struct IndexTask: CommandTask {
     }
 
     mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep {
-        guard let groups = context.map?.groups, !groups.isEmpty else {
+        guard let groups = context.map?.keyGroups, !groups.isEmpty else {
             return finish(after: "CLUSTERDOWN The cluster has no groups yet")
         }
         // Before the first wait, because the node parses the command again after each.

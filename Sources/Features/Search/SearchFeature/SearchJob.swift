@@ -36,7 +36,7 @@ final class SearchJob: Job {
 
 extension NodeContext {
     /// See `Retrieval.next`.
-    var isCheapToLoad: Bool { map?.groups.count == 1 && tier == nil }
+    var isCheapToLoad: Bool { map?.keyGroups.count == 1 && tier == nil }
 }
 
 extension SearchRequest {

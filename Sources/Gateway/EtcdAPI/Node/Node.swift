@@ -5,24 +5,33 @@ internal import NIOSSL
 internal import RPC
 internal import Skein
 
-/// The way to this process's own node, and what all connections to it share.
+/// The way to this process's own node, and what one tenant's connections to it share.
 final class Node {
     let flusher: Flusher
     private let address: SocketAddress
     private let secret: String
     private let certificate: Certificate?
     /// Kept by the connections: their number, and the size of their commands that have no reply yet.
-    var connections = 0, commandBytes = 0
-    /// For how long the node may be silent: its `busy-limit`, from the heartbeat.
-    var busyLimit = Limits.leaderlessTimeout
+    let connections, commandBytes: SharedLimit.Share
 
-    /// - Parameter certificate: nil for plain text.
-    init(_ address: SocketAddress, secret: String, _ certificate: Certificate?, _ flusher: Flusher)
-    {
+    /// - Parameters:
+    ///   - certificate: nil for plain text.
+    ///   - limits: by default the connections compete with no others.
+    init(
+        _ address: SocketAddress, secret: String, _ certificate: Certificate?, _ flusher: Flusher,
+        within limits: SharedLimits = SharedLimits()
+    ) {
+        connections = SharedLimit.Share(of: limits.nodeConnections)
+        commandBytes = SharedLimit.Share(of: limits.commandBytes)
         self.address = address
         self.secret = secret
         self.certificate = certificate
         self.flusher = flusher
+    }
+
+    /// The same node for another tenant.
+    func sharing(_ limits: SharedLimits) -> Node {
+        Node(address, secret: secret, certificate, flusher, within: limits)
     }
 
     func proxy(_ words: any CommandArgument...) -> NodeCommand {
@@ -39,7 +48,7 @@ final class Node {
     /// could run as another user.
     func connect(preamble: [NodeCommand] = []) -> NodeConnection {
         let connection = NodeConnection(self, preamble: preamble)
-        guard connections <= Limits.nodeConnectionsMax else {
+        guard connections.hasCapacity(for: 0) else {
             after(.zero) { connection.close(.overloaded) }
             return connection
         }

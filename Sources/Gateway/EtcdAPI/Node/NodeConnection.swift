@@ -35,7 +35,7 @@ final class NodeConnection: ChannelInboundHandler, Flushable {
     init(_ node: Node, preamble: [NodeCommand]) {
         self.node = node
         self.preamble = preamble
-        node.connections += 1
+        node.connections.used += 1
     }
 
     var isIdle: Bool { outstanding.isEmpty }
@@ -51,11 +51,11 @@ final class NodeConnection: ChannelInboundHandler, Flushable {
         // A connection's only command always passes, so that one caller cannot stop heartbeats, logins and watches.
         let isFull =
             outstanding.count >= Limits.commandsInFlightMax
-            || node.commandBytes > Limits.commandBytesMax && !isIdle
+            || !isIdle && !node.commandBytes.hasCapacity(for: 0)
         if let refusal = failure ?? (isFull ? .overloaded : nil) {
             return node.after(.zero) { entry.completion(.failure(refusal)) }
         }
-        node.commandBytes += entry.command.bytes
+        node.commandBytes.used += entry.command.bytes
         outstanding.append(entry)
         entry.command.encode(into: &output)
         if !exchange(&isScheduled, with: true) { node.flusher.add(self) }
@@ -73,7 +73,7 @@ final class NodeConnection: ChannelInboundHandler, Flushable {
     func close(_ reason: Status = .connectionLost) {
         guard failure == nil else { return }
         failure = reason
-        node.connections -= 1
+        node.connections.used -= 1
         context.take()?.close(promise: nil)
         onClose.take()?()
         while let entry = takeOldest() { entry.completion(.failure(reason)) }
@@ -113,16 +113,16 @@ final class NodeConnection: ChannelInboundHandler, Flushable {
             return entry.completion(.failure(Status(reply: error)))
         }
         entry.retries += 1
-        node.commandBytes += entry.command.bytes
+        node.commandBytes.used += entry.command.bytes
         node.after(Limits.retryPause) { [self, entry] in
-            node.commandBytes -= entry.command.bytes
+            node.commandBytes.used -= entry.command.bytes
             send(entry)
         }
     }
 
     private func takeOldest() -> Outstanding? {
         guard let entry = outstanding.popFirst() else { return nil }
-        node.commandBytes -= entry.command.bytes
+        node.commandBytes.used -= entry.command.bytes
         return entry
     }
 }

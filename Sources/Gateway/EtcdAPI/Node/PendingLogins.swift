@@ -1,20 +1,22 @@
 internal import GatewayCore
 internal import RPC
 
-/// Limits the logins that the node has not yet decided. Each holds a connection.
+/// Limits a tenant's logins that the node has not yet decided. Each holds a connection.
 final class PendingLogins {
     private var counts: [IPAddress: Int] = [:]
-    private var total = 0
+    private let total: SharedLimit.Share
+
+    init(within limit: SharedLimit) { total = SharedLimit.Share(of: limit) }
 
     func begin(from address: IPAddress) throws {
-        guard counts[address, default: 0] < Limits.loginsPerAddressMax, total < Limits.loginsMax
+        guard counts[address, default: 0] < Limits.loginsPerAddressMax, total.hasCapacity()
         else { throw Status.overloaded }
         counts[address, default: 0] += 1
-        total += 1
+        total.used += 1
     }
 
     func end(from address: IPAddress) {
         counts[address] = counts[address].flatMap { $0 > 1 ? $0 - 1 : nil }
-        total -= 1
+        total.used -= 1
     }
 }

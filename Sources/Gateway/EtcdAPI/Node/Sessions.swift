@@ -18,7 +18,6 @@ final class Sessions {
     private var established: [Name: Session] = [:]
     private var waiters: [Name: [(Call, Continuation)]] = [:]
     private var unknownNames: [Identity: NIODeadline] = [:]
-    private let logins = PendingLogins()
 
     /// Continues a call with the session of its caller: at once, if there is one.
     func find(
@@ -56,11 +55,11 @@ final class Sessions {
             guard count < Self.waitersMax else { throw Status.overloaded }
             return waiters[name, default: []].append((call, next))
         }
-        try logins.begin(from: identity.address)
+        try tenant.logins.begin(from: identity.address)
         waiters[name] = [(call, next)]
         let session = Session(identity, tenant)
         session.logIn { [self] in
-            logins.end(from: identity.address)
+            tenant.logins.end(from: identity.address)
             if session.failure == nil { add(session, as: name) }
             for (call, next) in waiters.removeValue(forKey: name) ?? [] {
                 call.attempt { try next(session.failure.map { .failure($0) } ?? .success(session)) }
@@ -69,22 +68,31 @@ final class Sessions {
     }
 
     private func add(_ session: Session, as name: Name) {
-        if established.count >= Limits.sessionsMax {
-            let idle = established.compactMap { name, other in
+        remove(name)
+        if !session.tenant.sessions.hasCapacity() {
+            let idle = established.filter { $0.key.tenant == name.tenant }.compactMap {
+                name, other in
                 other.idleSince.map { (name: name, since: $0) }
             }
             guard let oldest = idle.min(by: { $0.since < $1.since }) else {
                 return session.end(.overloaded)
             }
-            established.removeValue(forKey: oldest.name)?.end(.connectionLost)
+            remove(oldest.name)
         }
         established[name] = session
+        session.tenant.sessions.used += 1
+    }
+
+    private func remove(_ name: Name) {
+        guard let session = established.removeValue(forKey: name) else { return }
+        session.tenant.sessions.used -= 1
+        session.end(.connectionLost)
     }
 
     func tick(now: NIODeadline) {
         for (name, session) in established {
             session.tick(now: now)
-            if session.failure != nil { established[name] = nil }
+            if session.failure != nil { remove(name) }
         }
         unknownNames = unknownNames.filter { $0.value > now }
     }

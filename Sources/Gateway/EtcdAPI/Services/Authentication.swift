@@ -6,12 +6,10 @@ internal import Skein
 /// What there is of the Auth service. Users are those of the node's ACL.
 struct Authentication {
     let sessions: Sessions
-    /// Apart from those of the sessions, because throttled guesses stay long, and must not lock out tokens and certificates.
-    private let logins = PendingLogins()
 
     /// Each attempt has a connection of its own, so the node throttles and audits it like any login from that address.
     func authenticate(_ request: AuthenticateRequest, _ call: Call, _ tenant: Tenant) throws {
-        let node = tenant.node
+        let (node, logins) = (tenant.node, tenant.passwordLogins)
         try logins.begin(from: call.address)
         let connection = node.connect(preamble: [node.proxy("CALLER", call.address.withPort)])
         call.onEnd { _ in

@@ -1,19 +1,21 @@
+internal import GatewayCore
 internal import RPC
 internal import Skein
 
 /// `/metrics` of a tenant on this node, in Prometheus's text format. The names are etcd's, so that its dashboards and alerts work.
 final class Metrics {
-    private struct Outcome: Hashable {
-        let method: String
-        /// Nil for OK.
-        let code: Status.Code?
+    private final class CallCounts {
+        let kind: Method.Kind
+        var started = 0, succeeded = 0
+        var failed: [Status.Code: Int] = [:]
+
+        init(_ kind: Method.Kind) { self.kind = kind }
     }
 
     var leaderChanges = 0
     private var passedChecks = 0, failedChecks = 0
-    /// By the method's name. Only known methods are counted, so these stay small.
-    private var started: [String: (kind: Method.Kind, count: Int)] = [:]
-    private var handled: [Outcome: Int] = [:]
+    /// By the method's name. Only known methods are counted, so this stays small.
+    private var calls: [String: CallCounts] = [:]
     private let command = SharedCommand("METRICS")
 
     func countHealthCheck(hasPassed: Bool) {
@@ -21,14 +23,21 @@ final class Metrics {
     }
 
     func count(_ call: Call, of method: Method) {
-        let name = method.name
-        started[name, default: (method.kind, 0)].count += 1
-        call.onEnd { [self] in handled[Outcome(method: name, code: $0?.code), default: 0] += 1 }
+        let counts = calls[method.name] ?? CallCounts(method.kind)
+        if counts.started == 0 { calls[method.name] = counts }
+        counts.started += 1
+        call.onEnd {
+            if let code = $0?.code {
+                counts.failed[code, default: 0] += 1
+            } else {
+                counts.succeeded += 1
+            }
+        }
     }
 
     func serve(_ call: Call, _ tenant: Tenant) throws {
         try command.send(about: tenant, for: call) { [self] result in
-            var page = Page()
+            var page = Exposition()
             describeMember(tenant, on: &page)
             try Self.describeReplica(Fields(result.get()), on: &page)
             describeCalls(on: &page)
@@ -36,11 +45,13 @@ final class Metrics {
         }
     }
 
-    private func describeMember(_ tenant: Tenant, on page: inout Page) {
-        page.begin("etcd_server_version", "gauge", "The version of etcd's API that is served.")
-        page.add("{server_version=\"\(Maintenance.version)\"}", 1)
-        page.begin("etcd_server_id", "gauge", "This member's id, in hexadecimal.")
-        page.add("{server_id=\"\(String(tenant.member, radix: 16))\"}", 1)
+    private func describeMember(_ tenant: Tenant, on page: inout Exposition) {
+        page.gauge(
+            "etcd_server_version", "The version of etcd's API that is served.", 1,
+            ["server_version": Maintenance.version])
+        page.gauge(
+            "etcd_server_id", "This member's id, in hexadecimal.", 1,
+            ["server_id": String(tenant.member, radix: 16)])
         page.gauge(
             "etcd_server_has_leader", "1 if the tenant has a leader.", tenant.leader == 0 ? 0 : 1)
         page.gauge(
@@ -48,17 +59,18 @@ final class Metrics {
             tenant.leader == tenant.member ? 1 : 0)
         page.counter(
             "etcd_server_leader_changes_seen_total", "Leaders that this member has seen.",
-            leaderChanges)
+            Double(leaderChanges))
         page.counter(
-            "etcd_server_health_success", "Requests for /health that passed.", passedChecks)
+            "etcd_server_health_success", "Requests for /health that passed.", Double(passedChecks))
         page.counter(
-            "etcd_server_health_failures", "Requests for /health that failed.", failedChecks)
+            "etcd_server_health_failures", "Requests for /health that failed.", Double(failedChecks)
+        )
         page.gauge(
             "etcd_debugging_mvcc_watcher_total", "Watchers of this member's clients.",
-            tenant.watchers)
+            Double(tenant.watchers))
     }
 
-    private static func describeReplica(_ reply: Fields, on page: inout Page) throws {
+    private static func describeReplica(_ reply: Fields, on page: inout Exposition) throws {
         let numbers = try reply.array(0)
         let gauges = [
             ("etcd_mvcc_db_total_size_in_bytes", "bytes", "The tenant's size with its history."),
@@ -76,60 +88,35 @@ final class Metrics {
         ]
         // A node without a replica does not know them.
         for (name, field, help) in gauges where !numbers.all.isEmpty {
-            page.gauge(name, help, Int(try numbers.integer(named: field)))
+            page.gauge(name, help, Double(try numbers.integer(named: field)))
         }
-        page.begin("etcd_disk_wal_fsync_duration_seconds", "histogram", "Syncs of the node's WAL.")
-        for bucket in try reply.rows(3) {
-            page.add(
-                "_bucket{le=\"\(Double(try bucket.integer(0)) / 1e9)\"}", try bucket.integer(1))
-        }
-        page.add("_bucket{le=\"+Inf\"}", try reply.integer(1))
-        page.add("_sum", Double(try reply.integer(2)) / 1e6)
-        page.add("_count", try reply.integer(1))
+        let syncs = try Exposition.Distribution(
+            count: Double(reply.integer(1)), sum: Double(reply.integer(2)) / 1e6,
+            parts: reply.rows(3).map {
+                (try Double($0.integer(0)) / 1e9, try Double($0.integer(1)))
+            })
+        page.histogram("etcd_disk_wal_fsync_duration_seconds", "Syncs of the node's WAL.", syncs)
     }
 
-    private func describeCalls(on page: inout Page) {
-        func labels(_ method: String) -> String {
-            let parts = method.split(separator: "/")
-            let kind = started[method]?.kind ?? .unary
-            return
-                "grpc_method=\"\(parts[1])\",grpc_service=\"\(parts[0])\",grpc_type=\"\(kind.rawValue)\""
+    private func describeCalls(on page: inout Exposition) {
+        for (name, counts) in calls.sorted(by: { $0.key < $1.key }) {
+            let parts = name.split(separator: "/").map(String.init)
+            let (service, method, type) = (parts[0], parts[1], counts.kind.rawValue)
+            page.counter(
+                "grpc_server_started_total", "Calls that have begun, over gRPC or JSON.",
+                Double(counts.started),
+                ["grpc_method": method, "grpc_service": service, "grpc_type": type])
+            let outcomes =
+                counts.failed.map { ($0.key.name, $0.value) } + [("OK", counts.succeeded)]
+            for (code, count) in outcomes.sorted(by: <) where count > 0 {
+                page.counter(
+                    "grpc_server_handled_total", "Calls that have ended, by status.", Double(count),
+                    [
+                        "grpc_code": code, "grpc_method": method, "grpc_service": service,
+                        "grpc_type": type,
+                    ])
+            }
         }
-        page.begin(
-            "grpc_server_started_total", "counter", "Calls that have begun, over gRPC or JSON.")
-        for (method, entry) in started.sorted(by: { $0.key < $1.key }) {
-            page.add("{\(labels(method))}", entry.count)
-        }
-        page.begin("grpc_server_handled_total", "counter", "Calls that have ended, by status.")
-        let rows = handled.map { outcome, count in
-            ("{grpc_code=\"\(outcome.code?.name ?? "OK")\",\(labels(outcome.method))}", count)
-        }
-        for (labels, count) in rows.sorted(by: <) { page.add(labels, count) }
-    }
-}
-
-private struct Page {
-    private(set) var text = ""
-    private var family = ""
-
-    mutating func begin(_ name: String, _ type: String, _ help: String) {
-        family = name
-        text += "# HELP \(name) \(help)\n# TYPE \(name) \(type)\n"
-    }
-
-    /// - Parameter suffix: what follows the family's name, including the labels.
-    mutating func add(_ suffix: String, _ value: some Numeric) {
-        text += "\(family)\(suffix) \(value)\n"
-    }
-
-    mutating func gauge(_ name: String, _ help: String, _ value: Int) {
-        begin(name, "gauge", help)
-        add("", value)
-    }
-
-    mutating func counter(_ name: String, _ help: String, _ value: Int) {
-        begin(name, "counter", help)
-        add("", value)
     }
 }
 

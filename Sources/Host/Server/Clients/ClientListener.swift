@@ -9,6 +9,8 @@ internal import UV
 struct ClientPort {
     let number: Int
     let isInClusterMode, isSecure: Bool
+    /// See `ClientListener.frontEndAddress`.
+    var isForFrontEnd = false
 
     /// Those that are set.
     static func all(of configuration: Configuration) -> [ClientPort] {
@@ -25,7 +27,7 @@ struct ClientPort {
 /// Accepts clients and finds their connections by session. Loop thread only.
 final class ClientListener {
     private unowned let host: NodeHost
-    private let listeners: [(port: ClientPort, listener: TCPListener)]
+    private var listeners: [(port: ClientPort, listener: TCPListener)] = []
     /// Connections in their TLS handshake, oldest first.
     private var handshaking: [any ClientConnection] = []
     private var refusals = RepeatedLines()
@@ -43,23 +45,41 @@ final class ClientListener {
     init(_ host: NodeHost, _ listeners: [(port: ClientPort, listener: TCPListener)]) throws(UVError)
     {
         self.host = host
-        self.listeners = listeners
         ioPolicy = IOThreadPolicy(host.engine.configuration)
         for number in 1..<ioPolicy.threads {
             threads.append(try IOThread(host, name: "skein-io-\(number)"))
         }
-        for (port, listener) in listeners {
-            listener.onConnection = { [unowned self] in accept($0, at: port) }
-            listener.onFailure = { [unowned self] error in
-                self.host.say(.warning, "client-not-accepted error=\"\(error)\"")
-            }
+        for (port, listener) in listeners { serve(port, on: listener) }
+    }
+
+    private func serve(_ port: ClientPort, on listener: TCPListener) {
+        listeners.append((port, listener))
+        listener.onConnection = { [unowned self] in accept($0, at: port) }
+        listener.onFailure = { [unowned self] error in
+            self.host.say(.warning, "client-not-accepted error=\"\(error)\"")
         }
     }
 
     /// The addresses of `port` or `tls-port`.
     func addresses(secure: Bool) -> [Address] {
-        listeners.filter { !$0.port.isInClusterMode && $0.port.isSecure == secure }.map(
-            \.listener.address)
+        listeners.filter {
+            !$0.port.isInClusterMode && !$0.port.isForFrontEnd && $0.port.isSecure == secure
+        }.map(\.listener.address)
+    }
+
+    /// A loopback port for the etcd front end alone, so that other clients cannot take its connections. The first call opens it.
+    func frontEndAddress(secure: Bool) throws(UVError) -> Address {
+        if let open = listeners.first(where: \.port.isForFrontEnd) { return open.listener.address }
+        func listen(on loopback: String) throws(UVError) -> TCPListener {
+            try TCPListener(host.loop, address: Address(host: loopback, port: 0), backlog: 4096)
+        }
+        let listener: TCPListener
+        do { listener = try listen(on: "127.0.0.1") } catch { listener = try listen(on: "::1") }
+        let port = ClientPort(
+            number: Int(listener.address.port), isInClusterMode: false, isSecure: secure,
+            isForFrontEnd: true)
+        serve(port, on: listener)
+        return listener.address
     }
 
     private func accept(_ stream: TCPStream, at port: ClientPort) {
@@ -79,7 +99,12 @@ final class ClientListener {
         if port.isSecure {
             // They need descriptors like clients, and must leave some.
             let limit = min(ServerLimits.clientHandshakesMax, max(1, configuration.maxclients / 2))
-            if handshaking.count >= limit { handshaking.removeFirst().end() }
+            let rivals = handshaking.indices.filter {
+                handshaking[$0].origin.port.isForFrontEnd == port.isForFrontEnd
+            }
+            if rivals.count >= (port.isForFrontEnd ? ServerLimits.clientHandshakesMax : limit) {
+                handshaking.remove(at: rivals[0]).end()
+            }
             handshaking.append(connection)
         } else if !admit(connection, certificateName: nil) {
             return
@@ -117,7 +142,8 @@ final class ClientListener {
         let session = host.engine.open(
             address: origin.address.description, local: origin.local,
             descriptor: origin.descriptor, isInClusterMode: origin.port.isInClusterMode,
-            isSecure: origin.port.isSecure, now: SystemClock.reading())
+            isSecure: origin.port.isSecure, isFrontEnd: origin.port.isForFrontEnd,
+            now: SystemClock.reading())
         guard let session else {
             connection.refuse(Self.fullText)
             return false
@@ -137,9 +163,9 @@ final class ClientListener {
         return true
     }
 
-    /// `maxclients` does not count lingering sockets, which must not take the descriptors of the log and the peers.
+    /// `maxclients` counts neither lingering sockets nor the etcd front end's, which must not take the descriptors of the log and the peers.
     private var hasFreeDescriptor: Bool {
-        guard lingering.count > 0 else { return true }
+        guard lingering.count > 0 || host.engine.hasFrontEnd else { return true }
         let configuration = host.engine.configuration
         let limit = DescriptorLimit.clientsMax(
             ioThreads: ioPolicy.threads, engine: configuration.storage.engine)

@@ -104,7 +104,7 @@ final class LivenessExchange {
     private func beat() {
         let now = bootInstant()
         // `busy-limit` applies to each command of a pipeline or a log entry, not to their sum.
-        if CommandProgress.take() { liveness.stampLoop(now: now) }
+        if CommandProgress.take() { liveness.noteProgress(now: now) }
         for connection in pendingConnections
         where now - connection.heardAt > liveness.scaled(settings.silence) {
             lost(connection, reason: "silent")

@@ -16,6 +16,8 @@ struct FrontEnds {
     private let token: String
     private let log: Logger
     private var running: [String: (keeper: GatewaySupervisor, essentials: [String])] = [:]
+    /// The etcd front end's last command, and how many calls of `killIfSilent` have found no later one.
+    private var silence: (since: Instant?, checks: Int) = (nil, 0)
 
     /// - Parameters:
     ///   - addresses: where the node serves clients without redirecting them.
@@ -28,8 +30,10 @@ struct FrontEnds {
     }
 
     /// Starts, restarts and stops the processes as the configuration demands. Waits for none.
-    mutating func follow(_ configuration: Configuration) throws(UVError) {
-        for (role, launch) in [("gateway", http(configuration)), ("etcd", etcd(configuration))]
+    mutating func follow(_ configuration: Configuration, _ clients: ClientListener) throws(UVError)
+    {
+        let etcd = try etcd(configuration, clients)
+        for (role, launch) in [("gateway", http(configuration)), ("etcd", etcd)]
         where launch?.essentials != running[role]?.essentials {
             guard let launch else {
                 running.removeValue(forKey: role)?.keeper.stop()
@@ -45,6 +49,19 @@ struct FrontEnds {
         }
     }
 
+    /// Kills an etcd front end that has missed its heartbeats, so that its clients move on. Returns true if `follow` must then start
+    /// another. Call it once a second. It counts these calls, because a node that was blocked itself has not read the heartbeats yet.
+    mutating func killIfSilent(heardAt: Instant?, limit: Interval) -> Bool {
+        silence = (heardAt, heardAt != nil && heardAt == silence.since ? silence.checks + 1 : 0)
+        guard silence.checks >= max(5, Int(limit.milliseconds / 1000)),
+            let process = running.removeValue(forKey: "etcd")
+        else { return false }
+        log.warning("etcd-front-end-silent seconds=\(silence.checks) effect=\"it is restarted\"")
+        silence = (nil, 0)
+        process.keeper.kill()
+        return true
+    }
+
     /// Tells all processes to end. Call it once.
     func stop() {
         for process in running.values { process.keeper.stop() }
@@ -54,21 +71,25 @@ struct FrontEnds {
         guard !configuration.httpPorts.isEmpty else { return nil }
         return Launch(
             arguments: GatewaySupervisor.arguments(addresses, configuration.httpPorts)
-                + GatewaySupervisor.arguments(configuration),
+                + GatewaySupervisor.arguments(configuration)
+                + (configuration.protectedMode ? [] : ["--unprotected"]),
             essentials: GatewaySupervisor.tlsArguments(
                 configuration, usesTLS: configuration.gateway.usesTLS))
     }
 
     /// It learns its ports from the node, so that tenants come and go without a restart.
-    private func etcd(_ configuration: Configuration) -> Launch? {
+    private func etcd(_ configuration: Configuration, _ clients: ClientListener) throws(UVError)
+        -> Launch?
+    {
         let etcd = configuration.etcd
         guard !etcd.listeners.isEmpty else { return nil }
         let essentials =
             GatewaySupervisor.flags(configuration, usesTLS: etcd.usesTLS)
             + GatewaySupervisor.tlsArguments(configuration, usesTLS: etcd.usesTLS, isStrict: true)
+        let node = try clients.frontEndAddress(secure: configuration.port == 0)
         let command = ["etcd", "--progress-interval=\(etcd.progressInterval.milliseconds)"]
         return Launch(
-            arguments: command + GatewaySupervisor.arguments(addresses, []) + essentials
+            arguments: command + GatewaySupervisor.arguments(addresses, [], node: node) + essentials
                 + GatewaySupervisor.logArguments(configuration), essentials: essentials)
     }
 }

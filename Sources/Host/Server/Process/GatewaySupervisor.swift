@@ -47,8 +47,9 @@ final class GatewaySupervisor {
 
     /// The gateway's command line for a node that serves clients at `addresses`. The gateway listens on the
     /// same ones.
-    static func arguments(_ addresses: [Address], _ ports: [Int]) -> [String] {
-        ["--end-with-input", "--node", nearest(addresses)]
+    static func arguments(_ addresses: [Address], _ ports: [Int], node: Address? = nil) -> [String]
+    {
+        ["--end-with-input", "--node", node?.description ?? nearest(addresses)]
             + addresses.flatMap { ["--bind", $0.host] } + ports.flatMap { ["--port", "\($0)"] }
     }
 
@@ -86,10 +87,7 @@ final class GatewaySupervisor {
 
     /// The options that say how callers and the node are reached.
     static func flags(_ configuration: Configuration, usesTLS: Bool) -> [String] {
-        [
-            ("--https", usesTLS), ("--node-tls", configuration.port == 0),
-            ("--unprotected", !configuration.protectedMode),
-        ].filter(\.1).map(\.0)
+        [("--https", usesTLS), ("--node-tls", configuration.port == 0)].filter(\.1).map(\.0)
     }
 
     static func logArguments(_ configuration: Configuration) -> [String] {

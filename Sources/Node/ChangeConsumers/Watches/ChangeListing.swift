@@ -83,7 +83,7 @@ public struct ChangeListing: CommandTask {
         -> TaskStep
     {
         if let error { return .error(error) }
-        guard let map = context.cluster.map, !map.groups.isEmpty else {
+        guard let map = context.cluster.map, !map.keyGroups.isEmpty else {
             return .error("CLUSTERDOWN The cluster has no groups yet")
         }
         switch stage {
@@ -112,7 +112,7 @@ public struct ChangeListing: CommandTask {
 
     private mutating func read(_ map: ClusterMap, _ context: borrowing NodeContext) -> TaskStep {
         let known = cursor?.cluster == WatchCursor.tag(of: map) ? cursor : nil
-        sources = map.groups.flatMap { group in
+        sources = map.keyGroups.flatMap { group in
             (known?.ranges(in: group.slots) ?? [group.slots]).map {
                 Source(group: GroupID(group.id), slots: $0, position: known?[$0.first])
             }

@@ -108,7 +108,8 @@ extension Groups {
         guard continuesStream(header, of: peer, isRead: false, &peers, context) else { return }
         if version > context.cluster.clusterVersion
             || snapshots.outrunsSnapshot(group, replicas, context)
-            || holdsAllWrites(context)
+            || snapshots.holdsAllWrites(context)
+            || awaitsMemory(context) && !replicas[group].state.holdsTenants
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
             replicas[group].inbound.spoil(peer, isRead: false)
@@ -230,7 +231,7 @@ extension Groups {
             replicas[group].inbound.spoil(peer, isRead: true)
             return refuse(header, of: peer, &peers, context)
         }
-        if !replicas[group].reader.hasBacklog,
+        if !replicas[group].reader.hasBacklog, replicas[group].mayRun(LoopShare.Source.reads),
             replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness),
             try readForPeer(run, of: header.stream, group: group, &context)
         {
@@ -275,7 +276,8 @@ extension Groups {
                 } else if case .found(let spec) = CommandTable.resolve(request) {
                     outcome = replicas[group].read(
                         request, spec, flags: command.flags, database: Int(command.database),
-                        slotsEnd: command.slotsEnd, clock: time, limit: context.replyLimit,
+                        slotsEnd: command.slotsEnd, clock: time,
+                        limit: context.replyLimit(in: group),
                         into: &provisional.bytes)
                 } else {
                     throw .invalid("command")

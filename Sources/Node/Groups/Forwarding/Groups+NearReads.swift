@@ -85,6 +85,11 @@ extension Groups {
         {
             return .returned
         }
+        if spec.mayBeSlow, reachesLeader(of: group, context),
+            !replicas[group].mayRun(LoopShare.Source.reads)
+        {
+            return .returned
+        }
         // A cold value is loaded for the next read. Waiting for it stops the loop, which is the last resort.
         let database = Int(command.database)
         if !replicas[group].isRunningScript,

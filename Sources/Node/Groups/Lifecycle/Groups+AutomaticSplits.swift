@@ -14,7 +14,8 @@ internal import Snapshotting
 /// group's leader logs the split unless the group limit is reached, which only it can check reliably.
 extension Groups {
     func maySplitAutomatically(_ map: ClusterMap, _ context: borrowing NodeContext) -> Bool {
-        context.configuration.autoSplit && map.groups.count < context.configuration.splitMaxGroups
+        context.configuration.autoSplit
+            && map.keyGroups.count < context.configuration.splitMaxGroups
     }
 
     /// Called once a second, when the meters have been read. A suggestion that leads to no split is repeated.
@@ -24,9 +25,9 @@ extension Groups {
             // Each new group needs a snapshot at once, and a node writes one at a time.
             snapshots.unsaved.parents.isEmpty
         else { return }
-        guard !suggestPolicySplit(map, peers, &context), maySplitAutomatically(map, context) else {
-            return
-        }
+        guard !requestTenantGroup(map, peers, context), !suggestPolicySplit(map, peers, &context),
+            maySplitAutomatically(map, context)
+        else { return }
         // The widest first, so that the groups are of similar size when their number reaches its limit.
         let meters = meters.sorted {
             ($1.value.slots.count, $0.key) < ($0.value.slots.count, $1.key)
@@ -68,6 +69,26 @@ extension Groups {
             context.reconcile(at: context.now.boot)
             return
         }
+    }
+
+    /// Asks for the group of a tenant that has none yet, and returns whether it did. A tenant that this node serves gets one before
+    /// its first write, which the group of keys might refuse. `auto-split` and `split-max-groups` do not apply.
+    private mutating func requestTenantGroup(
+        _ map: ClusterMap, _ peers: borrowing Peers, _ context: borrowing NodeContext
+    ) -> Bool {
+        let served = context.configuration.etcd.listeners.map {
+            HashSlot.of(key: Array($0.tenant.utf8).span)
+        }
+        let stored = meters.keys.sorted().compactMap { replicas[$0].state.sharedTenantSlot }
+        for slot in stored + served where map.maySplitTenants(at: slot) {
+            let group = GroupID(map.group(for: slot))
+            guard meters[group] != nil, splits.requests[group] == nil,
+                !replicas[group].isClosedForSplit, prepareToSplit(group, map, peers, context)
+            else { continue }
+            events.append(.request(.changeNodes(.splitTenants(at: slot))))
+            return true
+        }
+        return false
     }
 
     /// Suggests a split at a boundary of `placement-overrides`, and returns whether it did. The operator has asked for

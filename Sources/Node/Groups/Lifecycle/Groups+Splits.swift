@@ -65,6 +65,7 @@ extension Groups {
     func isSplitStepDue(_ group: GroupID) -> Bool {
         replicas[group].isClosedForSplit && !replicas[group].state.isRetired
             && (replicas[group].isDrained || splits.closedSince[group] == nil)
+            || splits.tenantParents.contains(group)
     }
 
     /// Takes the next step for each group that this node leads. Returns whether there is more to do.
@@ -85,20 +86,25 @@ extension Groups {
                 beginSplit(group, map, peers, context)
             }
         }
+        splits.tenantParents = []
         for child in map.groups where child.merge == nil {
             guard let parent = child.parent.map({ GroupID($0) }), replicas.contains(parent),
                 replicas[parent].isLeader
             else { continue }
             isPending = true
             guard replicas[parent].core.committedInTerm, hasFinalMembers(parent, map),
-                replicas[parent].state.slots?.contains(child.slots.first) == true
+                replicas[parent].state.includes(child.slots)
             else { continue }
-            let isLogged = replicas[parent].proposeSplit(
-                into: GroupID(child.id), at: child.slots.first, context.moment)
+            let (id, slots) = (GroupID(child.id), child.slots)
+            let isLogged =
+                slots.holdsTenants
+                ? replicas[parent].proposeSplit(into: id, tenants: slots, context.moment)
+                : replicas[parent].proposeSplit(into: id, at: slots.first, context.moment)
             if isLogged {
-                context.log(
-                    .notice,
-                    "group-split group=\(parent) at=\(child.slots.first.raw) into=\(child.id)")
+                let place = slots.holdsTenants ? slots.text : "\(slots.first.raw)"
+                context.log(.notice, "group-split group=\(parent) at=\(place) into=\(child.id)")
+            } else if slots.holdsTenants {
+                splits.tenantParents.append(parent)
             }
         }
         return isPending
@@ -205,7 +211,9 @@ extension Groups {
                     && replicas.expectedMatch(of: $0, in: group, context) + Self.lagMax >= commit
         }
         // A snapshot of all of the node's data takes so long that the halves might no longer fit beside it.
-        let abandonsSnapshot = replicas.ids.data.count == 1 && outgrowsDisks(group, context)
+        let abandonsSnapshot =
+            replicas.ids.data.count { !replicas[$0].state.holdsTenants } == 1
+            && outgrowsDisks(group, context)
         return areCurrent
             && (abandonsSnapshot || snapshots.awaitBreak(in: group, now: context.now.boot))
     }
@@ -299,8 +307,7 @@ extension Groups {
     func awaitsSplit(_ group: ClusterMap.Group) -> Bool {
         guard !snapshots.hasListed(GroupID(group.id)) else { return false }
         return replicas.ids.data.contains {
-            $0.raw < group.id
-                && replicas[$0].state.slots?.contains(group.slots.first) == true
+            $0.raw < group.id && replicas[$0].state.includes(group.slots)
         }
     }
 
@@ -310,9 +317,8 @@ extension Groups {
         of group: GroupID, _ map: ClusterMap, _ context: borrowing NodeContext
     ) -> Bool {
         guard let placement = map.placement(of: group.raw), !replicas[group].lacksState,
-            let slots = replicas[group].state.slots,
             map.allGroups.contains(where: {
-                $0.id > group.raw && slots.contains($0.slots.first)
+                $0.id > group.raw && replicas[group].state.includes($0.slots)
                     && map.isHeld($0, by: context.id.raw) && !$0.placement.onlyReads(context.id)
                     && !replicas.contains(GroupID($0.id))
             })

@@ -20,6 +20,9 @@ struct Splits {
     var closedSince: [GroupID: Instant] = [:]
     /// Groups whose last attempts were cancelled: the pause after the newest one, and its end.
     private var backoffs: [GroupID: (pause: Interval, until: Instant)] = [:]
+    /// Groups that this node leads, and that have yet to log a tenant split. They try whenever they have applied an entry, because
+    /// the time between two scripts may be short.
+    var tenantParents: [GroupID] = []
     /// Set when a replica was dropped, split or loaded, which may allow a new group's replica to be created.
     var mustArrange = false
 

@@ -39,16 +39,19 @@ struct MemoryPressure {
 
     /// Call in the phase `memory`, before the leaders propose.
     ///
-    /// - Parameter usedBytes: the size of this node's keys, without garbage and without read replicas.
+    /// - Parameter usedBytes: the size of this node's keys, without garbage, read replicas and tenant groups.
     mutating func update(
         usedBytes: Int, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
         let now = context.now.boot
         let process = context.diagnostics.host.memoryBytes
+        let reserve =
+            context.cluster.tenantGroups.isEmpty
+            ? 0 : MemoryLimits.tenantReserve(ofProcess: process)
         let limit = min(
             context.keyBytesMax,
-            process > 0 ? MemoryLimits.capacity(ofProcess: process) : .max)
+            process > 0 ? MemoryLimits.capacity(ofProcess: process) - reserve : .max)
         let target = limit / 20 * 19
         mayEvict =
             limit > 0 && context.configuration.eviction.policy != .noEviction
@@ -93,7 +96,9 @@ struct MemoryPressure {
         let oldest = context.now.boot - ExcessReport.lifetime
         var fresh: [GroupID] = []
         staleBytes = 0
-        for group in replicas.ids.data where !replicas[group].isWitness && !replicas[group].isReader
+        for group in replicas.ids.data
+        where !replicas[group].isWitness && !replicas[group].isReader
+            && !replicas[group].state.holdsTenants
         {
             if replicas[group].isFresh(
                 after: oldest, renewal: moment.now - Self.proofRenewalAge, moment)

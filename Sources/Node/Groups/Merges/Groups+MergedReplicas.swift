@@ -139,23 +139,24 @@ extension Groups {
         _ parent: ClusterMap.Group, besides sibling: UInt32, _ context: borrowing NodeContext
     ) -> Bool {
         let group = GroupID(parent.id)
-        var slots = parent.slotsAtBirth
         if replicas.contains(group) {
             if snapshots.unsaved.parents.contains(where: {
                 $0.value == group && $0.key.raw != sibling
             }) {
                 return true
             }
-            guard !replicas[group].lacksState, let current = replicas[group].state.slots else {
-                return false
-            }
-            slots = current
+            if replicas[group].lacksState { return false }
         } else if !recovered.holdsEntries(of: group) {
             return false
         }
         // The parent may never get as far as its splits. That matters only for a group whose entries wait for them.
         return (context.map?.allGroups ?? []).contains {
-            $0.id != sibling && $0.id != parent.id && slots.contains($0.slots.first)
+            let isIncluded =
+                replicas.contains(group)
+                ? replicas[group].state.includes($0.slots)
+                : parent.slotsAtBirth.contains($0.slots.first)
+                    && (!$0.slots.holdsTenants || $0.id > parent.id)
+            return $0.id != sibling && $0.id != parent.id && isIncluded
                 && recovered.holdsEntries(of: GroupID($0.id))
         }
     }

@@ -210,7 +210,7 @@ enum ClusterReport {
     static func groupList(_ engine: borrowing Engine) -> [Line] {
         guard let map = engine.membership.map else { return [] }
         let health = ClusterHealth(engine.groups.replicas, engine.context)
-        return map.groups.map { group in
+        return map.keyGroups.map { group in
             let isMoving = group.placement.isMoving
             let state =
                 group.parent != nil

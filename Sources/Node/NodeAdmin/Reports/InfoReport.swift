@@ -118,7 +118,7 @@ enum InfoReport {
     ) -> [String] {
         let listeners = engine.clients.listenerCounts
         return [
-            "connected_clients:\(engine.clients.sessions.count)",
+            "connected_clients:\(engine.clients.clientCount)",
             "cluster_connections:\(engine.peers.links.openIndices.count)",
             "maxclients:\(engine.context.configuration.maxclients)",
             "client_recent_max_input_buffer:0",
@@ -140,9 +140,13 @@ enum InfoReport {
         }
         let used = keys + held + log + engine.context.scriptMemory.usedBytes + host.startBytes
         let limit = engine.context.configuration.maxMemory
+        let tenants = engine.groups.tenantBytes(engine.context).values.reduce(0, +)
         return [
             "used_memory:\(used)", "used_memory_human:\(human(used))",
-            "used_memory_dataset:\(keys)", "used_memory_overhead:\(used - keys)",
+            "used_memory_dataset:\(keys - tenants)",
+            "used_memory_overhead:\(used - keys + tenants)",
+            "used_memory_etcd:\(tenants)",
+            "maxmemory_etcd:\(engine.context.capacity.memory.tenantBytesMax ?? 0)",
             "used_memory_startup:\(host.startBytes)", "raft_log_cache_bytes:\(log)",
             "snapshot_held_bytes:\(held)",
             "used_memory_rss:\(resident)", "used_memory_rss_human:\(human(resident))",
@@ -410,7 +414,7 @@ enum InfoReport {
 
     private static func raft(_ engine: borrowing Engine) -> [String] {
         let health = HealthReport(engine)
-        let groups = engine.membership.map?.groups ?? []
+        let groups = engine.membership.map?.keyGroups ?? []
         let copysets = engine.membership.map.map { Copysets($0).sets.count } ?? 0
         var lines = [
             "raft_node_id:\(engine.membership.id.raw)",

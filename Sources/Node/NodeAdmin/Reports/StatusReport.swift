@@ -50,7 +50,7 @@ enum StatusReport {
         for group in map.groups {
             lines.append(
                 groupLine(
-                    group.id, slots: "\(group.slots.first.raw)-\(group.slots.last.raw)",
+                    group.id, slots: group.slots.text,
                     voters: group.placement.voters, parent: group.parent, map))
             let load = engine.context.cluster.loads[group.id]?.load ?? GroupLoad()
             lines[lines.count - 1].texts.append(("target", list(group.placement.target)))

@@ -21,10 +21,10 @@ public struct ClientMemory {
         peerReplyBytes >= min(EngineLimits.forwardedReplyBytesMax, bytesMax / 8)
     }
 
-    func budget(replyLimit: Int) -> ReplyBudget {
+    func budget(replyLimit: Int, atLeast least: Int = 0) -> ReplyBudget {
         let isFull = peerReplyBytes > max(bytesMax, ReplyBudget.bytesMin)
         return ReplyBudget(
-            replyLimit: replyLimit, bytes: self.replyLimit,
+            replyLimit: replyLimit, bytes: max(self.replyLimit, least),
             peers: isFull ? .full : isFullOfPeerReplies ? .high : .low)
     }
 

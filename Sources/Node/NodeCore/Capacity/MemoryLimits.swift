@@ -1,3 +1,4 @@
+public import Raft
 public import Replication
 
 /// How a node divides its memory, as of a recent turn.
@@ -5,6 +6,9 @@ public import Replication
 /// Keys come first: they may fill `capacity`, and the leader of a group lets them grow only as far as the fullest node
 /// has memory. The memory left after the keys and their growth allowance is *spare*. Snapshots, scripts and clients
 /// share the spare memory, so their budgets shrink as the keys grow and the total fits in the process.
+///
+/// Tenant groups do not count towards `maxmemory`. They share `capacity` with the keys, and each side has a reserve that the other
+/// cannot take: `tenantReserve` for the tenants, and `maxmemory` for the keys, or else as much as the tenants have.
 public struct MemoryLimits {
     /// The memory of one node.
     public struct Node {
@@ -26,6 +30,13 @@ public struct MemoryLimits {
     /// Each group's memory budget; nil if nothing limits memory.
     public private(set) var share: MemoryShare?
 
+    /// The bytes that this node's tenant groups may take together; nil if the cluster has none, or nothing limits them.
+    public private(set) var tenantBytesMax: Int?
+    /// The tenant groups that must refuse new data.
+    public private(set) var fullTenantGroups: [GroupID] = []
+    /// Whether the keys have no memory left beside this node's tenants.
+    public var areKeysCrowdedOut: Bool { tenantBytes > 0 && freeBytes ?? 0 < 0 }
+
     /// The bytes that read replicas take. They reduce the spare memory, but limit no write.
     public var readerBytes = 0
 
@@ -35,6 +46,9 @@ public struct MemoryLimits {
     /// The lowest `maxmemory` so far; nil if no node has one.
     private var smallestMaxMemory: Int?
     private var keyBytes = 0
+    /// The size of each tenant group on this node; nil if the cluster has none.
+    private var tenantGroups: [GroupID: Int]?
+    private var tenantBytes = 0
     private var coldBytes = 0
     private var pendingBytes = 0
     private var own = Node(processBytes: 0, maxMemory: 0)
@@ -47,18 +61,37 @@ public struct MemoryLimits {
         max(bytes / 4, bytes / 4 * 3 - baseBytes)
     }
 
+    /// The part of `capacity` that keys cannot take from tenant groups: an eighth, up to a tenant's default quota.
+    public static func tenantReserve(ofProcess bytes: Int) -> Int {
+        min(capacity(ofProcess: bytes) / 8, 2 << 30)
+    }
+
+    /// What the tenant groups of a node may take together, beside so many bytes of keys.
+    public static func tenantLimit(on node: Node, keyBytes: Int) -> Int {
+        let reserve = tenantReserve(ofProcess: node.processBytes)
+        let keys = max(keyBytes, node.maxMemory > 0 ? node.maxMemory : reserve)
+        return max(reserve, capacity(ofProcess: node.processBytes) - keys)
+    }
+
     public init() {}
 
     /// - Parameters:
     ///   - keyBytes: the size of this node's keys, without garbage.
     ///   - coldBytes: the size of their values on disk, which a peer without tiering holds in memory.
     ///   - pendingBytes: the size of logged commands that its replicas have not executed yet.
-    public init(keyBytes: Int, coldBytes: Int = 0, pendingBytes: Int = 0, on node: Node) {
+    ///   - tenantGroups: the size of each on this node, which `keyBytes` does not include; nil if the cluster has none.
+    ///   - leavingTenantBytes: the same for tenants that are still in a group of keys.
+    public init(
+        keyBytes: Int, coldBytes: Int = 0, pendingBytes: Int = 0,
+        tenantGroups: [GroupID: Int]? = nil, leavingTenantBytes: Int = 0, on node: Node
+    ) {
+        self.tenantGroups = tenantGroups
+        tenantBytes = tenantGroups?.values.reduce(leavingTenantBytes, +) ?? 0
         self.keyBytes = keyBytes
         self.pendingBytes = pendingBytes
         own = node
         if node.maxMemory > 0 { smallestMaxMemory = node.maxMemory }
-        add(Node(processBytes: node.processBytes, maxMemory: 0))
+        add(node, sharedBytes: keyBytes)
         self.coldBytes = coldBytes
     }
 
@@ -75,11 +108,34 @@ public struct MemoryLimits {
         if node.maxMemory > 0, held > node.maxMemory {
             held = min(held, max(node.maxMemory, sharedBytes()))
         }
-        freeBytes = min(
-            freeBytes ?? .max, Self.capacity(ofProcess: node.processBytes) - held - pendingBytes)
+        var capacity = Self.capacity(ofProcess: node.processBytes)
+        if tenantGroups != nil {
+            tenantBytesMax = min(tenantBytesMax ?? .max, Self.tenantLimit(on: node, keyBytes: held))
+            // Beside a tenant that has taken the whole reserve, the keys leave some more for the others.
+            let reserve = Self.tenantReserve(ofProcess: node.processBytes)
+            let wanted = min(tenantBytes + reserve / 2, Self.tenantLimit(on: node, keyBytes: 0))
+            capacity -= max(reserve, tenantBytes, wanted)
+        }
+        freeBytes = min(freeBytes ?? .max, capacity - held - pendingBytes)
     }
 
-    /// Divides the free memory among this node's groups, whose leaders all may use their shares at once.
+    /// Half of `tenantBytesMax` is reserved in equal parts for the tenant groups and for one that is yet to come. They compete for the
+    /// other half. Returns what each may allocate at once.
+    ///
+    /// Memory cannot be taken back when further groups come. Their reserves then shrink with the free memory, so that small tenants
+    /// can always grow, and the total stays below the limit (Choudhury and Hahne's dynamic threshold for shared buffers).
+    private mutating func divideAmongTenants() -> Int {
+        guard let limit = tenantBytesMax, let groups = tenantGroups, !groups.isEmpty else {
+            return MemoryShare.unlimited
+        }
+        let (free, reserve) = (limit - tenantBytes, limit / 2 / (groups.count + 1))
+        if free <= groups.values.reduce(reserve, { $0 + max(0, reserve - $1) }) {
+            fullTenantGroups = groups.filter { $0.value >= min(reserve, 2 * free) }.keys.sorted()
+        }
+        return max(reserve, free / groups.count) / 2
+    }
+
+    /// Divides the free memory among this node's groups of keys, whose leaders all may use their shares at once.
     ///
     /// - Parameter mayEvict: whether eviction or tiering will make up for what exceeds `maxmemory`.
     public mutating func divide(among groups: Int, mayEvict: Bool = false) {
@@ -94,15 +150,15 @@ public struct MemoryLimits {
         share = MemoryShare(
             soft: belowMaxMemory.map { $0 / groups } ?? MemoryShare.unlimited,
             hard: freeBytes.map { $0 / 2 / groups } ?? MemoryShare.unlimited,
-            overshoot: overshootBytes)
+            overshoot: overshootBytes, tenants: divideAmongTenants())
     }
 
     /// By how much the keys may grow before a limit matters, such as that at which eviction begins.
     public var headroomBytes: Int {
         let capacity = own.processBytes > 0 ? Self.capacity(ofProcess: own.processBytes) : .max
         let limit = min(capacity, smallestMaxMemory ?? .max)
-        return max(
-            0, min(limit / 10 * 9 - keyBytes - pendingBytes - readerBytes, freeBytes ?? .max))
+        let ofKeys = min(limit / 10 * 9 - keyBytes - pendingBytes - readerBytes, freeBytes ?? .max)
+        return max(0, min(ofKeys, tenantBytesMax.map { $0 - tenantBytes } ?? .max))
     }
 
     /// What one command or transaction may add: the memory that is free before tiering or eviction begins, or else half
@@ -122,7 +178,8 @@ public struct MemoryLimits {
     /// Whether secondary indexes may grow. They may go a little beyond what writes may, so that they can catch up with those.
     public var hasSpaceForDerivedState: Bool {
         own.processBytes == 0
-            || keyBytes < Self.capacity(ofProcess: own.processBytes) + own.processBytes / 32
+            || keyBytes + tenantBytes < Self.capacity(ofProcess: own.processBytes) + own
+                .processBytes / 32
     }
 
     /// The upper bound for `raft-log-cache`, in bytes.
@@ -131,7 +188,7 @@ public struct MemoryLimits {
     /// Nil if the size of the process is not known.
     private var spareBytes: Int? {
         guard own.processBytes > 0 else { return nil }
-        let used = keyBytes + pendingBytes + readerBytes
+        let used = keyBytes + tenantBytes + pendingBytes + readerBytes
         let growth = max(0, Self.capacity(ofProcess: own.processBytes) - used) / 2
         return max(0, own.processBytes - Self.baseBytes - logCacheBytes - used - growth)
     }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Cluster
 internal import PeerProtocol
 public import Raft
@@ -18,16 +19,23 @@ extension NodeContext {
     /// Why this node refuses, as the group's leader, commands that add data; nil if it accepts them.
     public func growthRefusal(in group: GroupID) -> GrowthRefusal? {
         if isAnyoneShortOfCapacity, lacksCapacity(group, from: .low) { return .disk }
+        if cluster.holdsTenants(group) {
+            if capacity.hasBeenShort(now: now.boot) { return .disk }
+            let isFull = capacity.memory.fullTenantGroups.contains(group) || hasFullFollower(group)
+            return isFull ? .memory : nil
+        }
         if capacity.refusal == nil, !cluster.peersWithFullMemory.isEmpty, hasFullFollower(group) {
             return .memory
         }
         return capacity.refusal
     }
 
-    /// The same for the first of the groups that this node leads in which it refuses them.
+    /// The same for the first of the groups that this node leads in which it refuses them. A tenant's full memory
+    /// is reported with the tenant instead.
     public func growthRefusal(asLeaderOf replicas: borrowing LocalReplicas) -> GrowthRefusal? {
         for group in replicas.ids.data where replicas[group].isLeader {
-            if let refusal = growthRefusal(in: group) { return refusal }
+            guard let refusal = growthRefusal(in: group) else { continue }
+            if refusal != .memory || !cluster.holdsTenants(group) { return refusal }
         }
         return nil
     }
@@ -37,12 +45,17 @@ extension NodeContext {
         cluster.peers.contains { Self.isLimit(dataBytesMax, below: $0.hello?.maxMemory ?? 0) }
     }
 
-    /// A peer whose limit is no lower than this node's does not count. Its hello would lag behind deletions.
+    /// A peer at its `maxmemory` does not count if that is no lower than this node's. Its hello would lag behind deletions. But this
+    /// node cannot know what tenants take on a peer, which may have other groups.
     private func hasFullFollower(_ group: GroupID) -> Bool {
-        guard let voters = map?.placement(of: group.raw)?.voters else { return false }
+        guard !cluster.peersWithFullMemory.isEmpty, let placement = map?.placement(of: group.raw)
+        else { return false }
         return cluster.peersWithFullMemory.contains {
-            voters.contains($0.id.raw)
-                && Self.isLimit($0.hello?.maxMemory ?? 0, below: dataBytesMax)
+            guard let hello = $0.hello else { return false }
+            if cluster.holdsTenants(group) { return hello.fullTenantGroups.contains(group.raw) }
+            return placement.voters.contains($0.id.raw)
+                && (hello.areKeysCrowdedOut
+                    || hello.isMemoryFull && Self.isLimit(hello.maxMemory, below: dataBytesMax))
         }
     }
 
@@ -57,7 +70,7 @@ extension NodeContext {
     public func diskRefusal(adds: Bool, in group: GroupID?) -> GrowthRefusal? {
         // The usual case: nobody is short of space.
         guard isAnyoneShortOfCapacity else { return nil }
-        let groups = group.map { [$0] } ?? map?.groups.map { GroupID($0.id) } ?? []
+        let groups = group.map { [$0] } ?? map?.keyGroups.map { GroupID($0.id) } ?? []
         let isShort =
             !groups.isEmpty && groups.allSatisfy { lacksCapacity($0, from: adds ? .low : .full) }
         return isShort ? .disk : nil

@@ -33,6 +33,7 @@ extension Router {
             ?? Coordinator(
                 environment, seed: context.random.next(), scriptMemory: context.scriptMemory)
         coordinator.environment = environment
+        if context.timer?.share != nil { coordinator.timer = context.timer }
         coordinated.coordinator = coordinator
         return coordinator
     }
@@ -42,7 +43,7 @@ extension Router {
     {
         let down = context.cluster.peers.filter { !context.reaches($0.id) }.map(\.id.raw)
         guard !down.isEmpty else { return [] }
-        return map.groups.filter { group in
+        return map.keyGroups.filter { group in
             let voters = group.placement.voters
             return 2 * voters.count(where: down.contains) >= voters.count
         }.map { GroupID($0.id) }

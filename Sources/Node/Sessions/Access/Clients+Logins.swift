@@ -6,6 +6,7 @@ public import Commands
 internal import Cryptography
 public import NodeCore
 public import RESP
+internal import Settings
 
 /// Logins, and the limits of clients that have none.
 extension Clients {
@@ -117,6 +118,7 @@ extension Clients {
                 [("object", "\"skein.proxy\"")], of: sessions[index].audited, context)
             return .done(reply(index, "ERR Only this node's gateway may use SKEIN.PROXY", &context))
         }
+        if sessions[index].info.source == .unverified { sessions[index].info.source = .frontEnd }
         switch (request.word(2), request.count) {
         case ("caller", 4), ("caller", 6):
             let error = adoptCaller(index, request, context)
@@ -250,10 +252,10 @@ extension Clients {
     /// or no place is free. Returns whether one was closed.
     mutating func evictAnonymous(_ context: inout NodeContext) -> Bool {
         while let id = dispatcher.gate.unauthenticated.takeOldest(
-            amongConnections: sessions.count, context)
+            amongConnections: clientCount, context)
         {
             guard let index = sessions.index(of: id), sessions[index].login.user == nil,
-                !sessions[index].isClosing
+                !sessions[index].isClosing, sessions[index].info.source == .client
             else { continue }
             dispatcher.drop(&sessions[index], reason: .noLogin, &context)
             context.hasMoreWork = true
@@ -276,7 +278,11 @@ extension Clients {
     public mutating func watchLogins(_ context: inout NodeContext) {
         dispatcher.expireLogins(&sessions, now: context.now.boot)
         for index in sessions.openIndices where !sessions[index].isClosing {
-            if !sessions[index].login.review(context) {
+            let isIntruder =
+                sessions[index].info.source == .unverified
+                && context.now.boot - sessions[index].info.openedAt
+                    > context.configuration.busyLimit
+            if isIntruder || !sessions[index].login.review(context) {
                 dispatcher.drop(&sessions[index], reason: .noLogin, &context)
             }
         }

@@ -83,7 +83,7 @@ struct CommandCosts {
 
 /// The estimated time of the commands that a session has queued since its pipeline was last empty.
 ///
-/// Replicas apply an entry whole, and reads wait for all committed entries. So slow writes can be bounded only before they enter the log.
+/// Reads wait for all committed entries. So slow writes can be bounded only before they enter the log.
 /// A session with a full window sends nothing until all its replies have arrived.
 struct WorkWindow {
     struct Charge {

@@ -46,7 +46,7 @@ extension Dispatcher {
         return .done
     }
 
-    /// Applies the restrictions of subscriptions, CLIENT PAUSE, imports and `enable-debug-command`, in that order. Returns
+    /// Applies the restrictions of the front end's port, subscriptions, CLIENT PAUSE, imports and `enable-debug-command`, in that order. Returns
     /// nil if the command may proceed.
     @inline(__always)
     func restrict(
@@ -55,6 +55,9 @@ extension Dispatcher {
     )
         -> Step?
     {
+        if session.info.source == .unverified, !Self.isProxy(spec) {
+            return reject(&session, spec, "ERR This port is only for the etcd front end", &context)
+        }
         if session.subscriptions != nil, session.resp == .two, !Self.isForSubscribers(spec) {
             return reject(
                 &session, spec,
@@ -74,6 +77,10 @@ extension Dispatcher {
         return nil
     }
 
+    private static func isProxy(_ spec: CommandSpec) -> Bool {
+        if case .node(.proxy) = spec.scope { true } else { false }
+    }
+
     /// Whether a subscribed client may use the command in RESP2, which cannot tell messages from
     /// replies.
     private static func isForSubscribers(_ spec: CommandSpec) -> Bool {
@@ -91,8 +98,10 @@ extension Dispatcher {
         let specs =
             spec.id == Self.execID
             ? (session.transaction?.tableIDs ?? []).map { CommandTable.all[Int($0)] } : [spec]
-        if pause.isActive, !session.migration.isReplica,
-            pause.holdsAll
+        // CLIENT PAUSE is for Redis's clients. Only a node that is about to leave holds etcd's writes, too.
+        let isClient = session.info.source == .client
+        if pause.isActive, !session.migration.isReplica, isClient || pause.departure != nil,
+            pause.holdsAll && isClient
                 || !spec.traits.contains(.ignoresWritePause)
                     && specs.contains(where: { $0.hasEffect && !$0.flags.contains(.readonly) })
         {

@@ -63,6 +63,12 @@ extension Dispatcher {
         mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
+        if spec.mayBeSlow, let share = context.timer?.share, !spec.hasOwnNamespace,
+            reads.replicas.contains(group), !share.admits(.clients)
+        {
+            waiting.awaitLoop(&session)
+            return .wait
+        }
         // A stale value could be older than an invalidation that the client has already got, or than its WATCH.
         if session.consistency.level != .linearizable, session.tracking == nil,
             session.watched.isEmpty,
@@ -161,7 +167,8 @@ extension Dispatcher {
         let before = session.output.count
         let outcome = reads.readStale(
             in: group, request, spec, flags: session.flags, database: session.database, clock: time,
-            hidesDueKeys: session.consistency.level == .eventual, limit: context.replyLimit,
+            hidesDueKeys: session.consistency.level == .eventual,
+            limit: context.replyLimit(in: group),
             into: &session.output)
         guard outcome == .done else {
             session.output.truncate(to: before)
@@ -245,7 +252,7 @@ extension Dispatcher {
             in: group, request, spec, flags: flags(of: session, for: spec),
             database: session.database,
             clock: time,
-            limit: context.replyLimit, into: &session.output)
+            limit: context.replyLimit(in: group), into: &session.output)
         guard outcome != .mustWait, outcome != .needsLog else {
             session.output.truncate(to: before)
             return false

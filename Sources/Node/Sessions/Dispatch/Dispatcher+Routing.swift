@@ -85,7 +85,8 @@ extension Dispatcher {
             return step
         }
         let owner: GroupID?
-        if session.isInClusterMode {
+        // Clients cannot know where a tenant's group is.
+        if session.isInClusterMode, !carried.hasOwnNamespace {
             ownSlots.refresh(reads.replicas, context)
             switch session.direct(
                 command, carried, ownSlots: ownSlots, router, reads.replicas, context)

@@ -111,8 +111,8 @@ struct Gather {
         let isOwed = { (group: ClusterMap.Group) in staleGroups.contains(GroupID(group.id)) }
         var missing: [GroupID] = []
         var repeats = isRepeated
-        for group in map.groups {
-            let owners = former.groups.filter { $0.slots.overlaps(group.slots) }
+        for group in map.keyGroups {
+            let owners = former.keyGroups.filter { $0.slots.overlaps(group.slots) }
             guard owners.contains(where: isOwed) else { continue }
             missing.append(GroupID(group.id))
             if !owners.allSatisfy(isOwed) { repeats = true }

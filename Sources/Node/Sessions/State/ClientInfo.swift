@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// What CLIENT LIST shows about a connection. None of it affects how commands run.
+/// What CLIENT LIST shows about a connection. Apart from `source`, none of it affects how commands run.
 public struct ClientInfo {
     /// The CLIENT ID, never reused within a process.
     let id: Int64
@@ -12,6 +12,7 @@ public struct ClientInfo {
 
     /// Whether the client came to a TLS port, and must be told the TLS ports of other nodes.
     public internal(set) var isSecure = false
+    var source = ClientSource.client
     var name = "" { didSet { countNames() } }
     var libraryName = "" { didSet { countNames() } }
     var libraryVersion = "" { didSet { countNames() } }
@@ -31,6 +32,14 @@ public struct ClientInfo {
     private mutating func countNames() {
         nameBytes = name.utf8.count + libraryName.utf8.count + libraryVersion.utf8.count
     }
+}
+
+/// At which port a connection has arrived.
+enum ClientSource {
+    case client
+    /// At the etcd front end's port, to which any local process can connect. Its first command must show the front end's secret.
+    case unverified
+    case frontEnd
 }
 
 /// Names that clients choose for themselves.

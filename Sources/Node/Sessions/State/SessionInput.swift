@@ -11,6 +11,8 @@ struct SessionInput: ~Copyable {
     var isParsed = false
     /// That request waits for the end of CLIENT PAUSE.
     var isPostponed = false
+    /// That request waits for the `LoopShare`.
+    var awaitsLoop = false
     var search = WriteSearch()
     /// The client has closed its side. It gets the replies to what it sent, then the connection
     /// closes.

@@ -13,6 +13,8 @@ struct WaitingSessions: ~Copyable {
     private var held = RetryList(every: EngineLimits.heldOutputTime)
     /// Those of the blocked sessions that wait for cold values.
     private var loading: [SessionID] = []
+    /// Sessions whose reads wait for the `LoopShare`, in the order of their arrival.
+    private var yielding: [SessionID] = []
     /// The parser for `WriteSearch`. All sessions share it, so that its buffers are reused.
     private var searchParser: RequestParser? = RequestParser()
 
@@ -49,6 +51,19 @@ struct WaitingSessions: ~Copyable {
         guard session.pipeline.blockedSince == nil else { return }
         session.pipeline.blockedSince = now
         blocked.add(session.id, now: now)
+    }
+
+    /// Makes the session wait until `loopResumed`. The command stays in the input.
+    mutating func awaitLoop(_ session: inout Session) {
+        if !exchange(&session.input.awaitsLoop, with: true) { yielding.append(session.id) }
+    }
+
+    mutating func loopResumed(_ sessions: inout SessionTable) {
+        for id in exchange(&yielding, with: []) {
+            guard let index = sessions.index(of: id) else { continue }
+            sessions[index].input.awaitsLoop = false
+            sessions.markReady(index)
+        }
     }
 
     /// Has a blocked session retried as soon as some cold values have been loaded.

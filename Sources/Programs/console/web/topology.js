@@ -100,10 +100,13 @@ function picture(report, selected) {
     h("g", boxes.nodes.map(box => nodeBox(box, selected))), h("g", links), h("g", replicas), h("g", leaders));
 }
 
+// The slots of a group of etcd tenants begin with "etcd:", and the system group has none.
+const hasKeys = group => /^\d/.test(group.slots);
+
 // All slots from left to right, divided into groups. With a keyboard, this is the way to a group.
 function ribbon(report, selected) {
   const width = widthOf("picture");
-  return h("svg.ribbon", {width, height: 30, role: "group", "aria-label": "Groups by hash slot"}, report.groups.slice(1).map(group => {
+  return h("svg.ribbon", {width, height: 30, role: "group", "aria-label": "Groups by hash slot"}, report.groups.filter(hasKeys).map(group => {
     const [first, last] = group.slots.split("-").map(Number), length = width * (last - first + 1) / 16384;
     return h("g", {key: group.number, tabindex: 0, class: `${group.new ? "new" : tone(group.verdict)}${group.number === pointed ? " pointed" : ""}`,
       style: at({x: width * first / 16384, y: 0}), ...pointing(group), ...selecting("group", group.number, selected === group, `${label(group)}, ${group.verdict}`)},
@@ -162,7 +165,7 @@ function nodeDetails(node) {
 }
 
 function groupDetails(group, {groups}) {
-  const neighbors = groups.filter((other, place) => other.number > 0 && Math.abs(place - groups.indexOf(group)) === 1);
+  const neighbors = groups.filter((other, place) => hasKeys(other) && Math.abs(place - groups.indexOf(group)) === 1);
   const [first, last] = group.slots.split("-").map(Number);
   const hasHeir = group.leader && group.replicas.some(replica => replica.role === "follower" && !replica.problem);
   return card(group.number ? `Group ${group.number}` : "System group", {key: "details", tools: badge(group.verdict, tone(group.verdict))},
@@ -170,8 +173,8 @@ function groupDetails(group, {groups}) {
       ...group.replicas.map(replica => [replica.node, [replica.role, replica.problem ?? (replica.role !== "leader" && replica.lag != null && `lag ${replica.lag}`)].filter(Boolean).join(", ")]),
       ["Problem", !group.leader && group.problems[0]], ["Notice", group.notice]]),
     h("footer", button("Transfer leader", () => transfer(group), "", {disabled: !hasHeir}),
-      group.number > 0 && button("Split", () => split(group), "", {disabled: !group.leader || last - first < 255}),
-      group.number > 0 && button("Merge", () => merge(group, neighbors), "", {disabled: !group.leader || !neighbors.length})));
+      hasKeys(group) && button("Split", () => split(group), "", {disabled: !group.leader || last - first < 255}),
+      hasKeys(group) && button("Merge", () => merge(group, neighbors), "", {disabled: !group.leader || !neighbors.length})));
 }
 
 function copysetTable(report) {

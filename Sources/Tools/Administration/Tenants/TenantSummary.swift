@@ -26,6 +26,11 @@ struct TenantSummary: Sendable {
                 "etcd tenant \(name) has exceeded its quota, and refuses puts. Compact it or raise the quota (skein etcd set), then run etcdctl alarm disarm"
             )
         }
+        if replica["memory_full"] == 1 {
+            lines.append(
+                "etcd tenant \(name) has used up its share of the memory, and refuses puts. Compact it, delete keys, or give the nodes more memory"
+            )
+        }
         if replica["importing"] == 1 {
             lines.append(
                 "etcd tenant \(name) refuses clients until its import or restore ends. If that was interrupted, run it again"

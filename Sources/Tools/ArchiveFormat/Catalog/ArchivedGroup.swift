@@ -60,6 +60,8 @@ struct Handover: Equatable, Sendable {
     var child: GroupID
     /// The child's first slot in a split; nil if the group retires.
     var slot: HashSlot?
+    /// The child's slots instead, if it is a tenant group.
+    var tenants: SlotRange?
 }
 
 /// Groups by ascending id, and so parents before their children.
@@ -71,6 +73,9 @@ extension [ArchivedGroup] {
         guard let at = place(of: handover.entry.group), let slots = self[at].slots,
             place(of: handover.child) == nil
         else { return }
+        if let tenants = handover.tenants {
+            return add(handover.child, tenants, parents: [handover.entry])
+        }
         if let slot = handover.slot {
             guard slots.first < slot, slot <= slots.last else { return }
             self[at].slots = SlotRange(slots.first, HashSlot(slot.raw - 1))

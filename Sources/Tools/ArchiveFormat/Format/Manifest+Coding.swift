@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Slots
 
 extension Manifest {
     /// The contents of its object.
@@ -144,10 +145,25 @@ extension LogEvents: Packable {
 }
 
 extension Handover: Packable {
-    func pack(into bytes: inout ByteBuffer) { bytes.put(entry, child, slot) }
+    /// Follows the child in the place of an optional slot's 0 or 1.
+    private static let tenantsTag = 2
+
+    func pack(into bytes: inout ByteBuffer) {
+        guard let tenants else { return bytes.put(entry, child, slot) }
+        bytes.put(entry, child, Self.tenantsTag, tenants)
+    }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        try Self(entry: reader.field(), child: reader.field(), slot: reader.field())
+        var handover = try Self(entry: reader.field(), child: reader.field())
+        switch try Int.unpack(from: &reader) {
+        case 0: break
+        case 1: handover.slot = try HashSlot.unpack(from: &reader)
+        case tenantsTag:
+            handover.tenants = try SlotRange.unpack(from: &reader)
+            handover.slot = handover.tenants?.first
+        default: throw .invalid("kind of a handover")
+        }
+        return handover
     }
 }
 

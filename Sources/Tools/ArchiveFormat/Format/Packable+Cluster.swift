@@ -40,13 +40,10 @@ extension HashSlot: Packable {
 }
 
 extension SlotRange: Packable {
-    func pack(into bytes: inout ByteBuffer) { bytes.put(first, last) }
+    func pack(into bytes: inout ByteBuffer) { bytes.put(encodedFirst, last) }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        let first: HashSlot = try reader.field()
-        let last: HashSlot = try reader.field()
-        guard first <= last else { throw .invalid("slots") }
-        return SlotRange(first, last)
+        try SlotRange(encodedFirst: reader.field(), last: reader.field())
     }
 }
 

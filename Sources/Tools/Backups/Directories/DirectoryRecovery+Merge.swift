@@ -52,7 +52,7 @@ extension DirectoryRecovery {
         _ snapshots: [SnapshotSummary]
     ) throws -> RemainingDirectory {
         try RemainingDirectory(&log, in: source, snapshots: snapshots) { id, map in
-            try BackupFile(id, in: directory, of: map).lastSlot
+            try BackupFile(id, in: directory, of: map).slots
         }
     }
 

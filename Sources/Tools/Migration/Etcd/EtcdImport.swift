@@ -43,8 +43,10 @@ final class EtcdImport {
     private var progress = ProgressLine()
 
     init(_ command: Import, into cluster: ImportTarget) throws {
-        source = try EtcdSource(command.source, command.live)
         target = TenantImport(of: command.tenant ?? "default", into: cluster)
+        let nodes = cluster.nodes.map { "\($0.host):\($0.port)" }
+        source = try EtcdSource(
+            command.source, command.live, target: "\(target.tenant) \(nodes.min() ?? "")")
         options = command.live
         wantsCutOver = options.cutOver
         discardsEarlierImport = command.flush
@@ -61,7 +63,9 @@ final class EtcdImport {
         } catch let error as ConnectionError {
             throw ConnectionError("the source: \(error)")
         }
+        let wasUnfinished = try target.status().state == "importing"
         try begin(sourceRevision: current)
+        if wasUnfinished { liftEarlierFence() }
         try throwIfSourceIsTarget()
         tell("following etcd at \(source.address), into the tenant \(target.tenant)")
         if revision > 0 { tell("resuming after revision \(revision)") }
@@ -140,10 +144,20 @@ final class EtcdImport {
         // Unlike DROP, this cannot hit the keys of an import that has just cut over.
         try target.begin()
         try target.end(at: 1)
+        liftEarlierFence()
         Output.result(["cut_over": .bool(false)]) {
             [
                 "the import is given up; the tenant \(target.tenant) is empty, and serves clients again"
             ]
+        }
+    }
+
+    /// Call it only after replacing an unfinished import, whose cut-over can then no longer complete.
+    private func liftEarlierFence() {
+        do {
+            if try source.liftEarlierFence() { tell("lifted the fence of an interrupted cut-over") }
+        } catch {
+            tell("if an interrupted cut-over has fenced the source, run etcdctl alarm disarm there")
         }
     }
 

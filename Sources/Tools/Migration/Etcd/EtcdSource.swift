@@ -1,3 +1,4 @@
+import Bytes
 import JSONCoding
 internal import ToolSupport
 
@@ -33,11 +34,15 @@ final class EtcdSource {
     private var token: String?
     private var pageKeys = 32
     /// From the last call of `revision`.
-    private var seen: (cluster: String, member: String, revision: Int)?
-    /// The member in whose name this importer has raised the alarm, or tried to.
-    private var fencedMember: String?
+    private var seen: (cluster: String, revision: Int)?
+    /// The member id of the alarm that is the fence. etcd accepts any, and this one lets a later run recognize it.
+    private let fenceID: String
+    /// Whether this run has raised that alarm, or tried to.
+    private var hasFenced = false
 
-    init(_ url: String, _ options: Import.LiveOptions) throws {
+    /// - Parameter target: distinguishes this import from others of the same source.
+    init(_ url: String, _ options: Import.LiveOptions, target: String) throws {
+        fenceID = "\(CRC64.checksum(Array(target.utf8).span) | 1)"
         location = try Login.Location(url, scheme: "etcd")
         self.options = options
         guard location.database == nil else {
@@ -69,7 +74,7 @@ final class EtcdSource {
                     "the source has lost data, or is another etcd now: it was at revision \(seen.revision), and is at \(revision)"
             )
         }
-        seen = (header["cluster_id"].plain, header["member_id"].plain, revision)
+        seen = (header["cluster_id"].plain, revision)
         return revision
     }
 
@@ -88,27 +93,35 @@ final class EtcdSource {
     // MARK: The fence
 
     /// Whether the NOSPACE alarm is raised.
-    func refusesPuts() throws -> Bool {
-        try alarm("GET", member: "0")["alarms"].elements.contains { $0["alarm"].plain == "NOSPACE" }
-    }
+    func refusesPuts() throws -> Bool { try !alarmedMembers().isEmpty }
 
     /// Raises that alarm. It lasts through restarts, and leaves reads and deletions alone.
     func fence() throws {
-        let member = seen?.member ?? "0"
-        fencedMember = member
-        _ = try alarm("ACTIVATE", member: member)
+        hasFenced = true
+        _ = try alarm("ACTIVATE")
     }
 
     /// Disarms the alarm if `fence` has raised it.
     func liftFence() throws {
-        guard let fencedMember else { return }
-        _ = try alarm("DEACTIVATE", member: fencedMember)
-        self.fencedMember = nil
+        if hasFenced { _ = try alarm("DEACTIVATE") }
+        hasFenced = false
     }
 
-    private func alarm(_ action: String, member: String) throws -> JSON {
+    /// Disarms the alarm of an earlier run that was interrupted during its cut-over. Returns whether there was one.
+    func liftEarlierFence() throws -> Bool {
+        guard try alarmedMembers().contains(fenceID) else { return false }
+        _ = try alarm("DEACTIVATE")
+        return true
+    }
+
+    private func alarmedMembers() throws -> [String] {
+        try alarm("GET")["alarms"].elements.filter { $0["alarm"].plain == "NOSPACE" }
+            .map { $0["memberID"].plain }
+    }
+
+    private func alarm(_ action: String) throws -> JSON {
         let request: JSON = [
-            "action": .string(action), "memberID": .string(member), "alarm": "NOSPACE",
+            "action": .string(action), "memberID": .string(fenceID), "alarm": "NOSPACE",
         ]
         do { return try call("maintenance/alarm", request) } catch let error as ImportTarget.Refusal
         {

@@ -22,6 +22,7 @@ struct CutChecker {
     }
 
     private var turn = 0
+    private var tenantGroups: Set<UInt32> = []
     /// By group and term.
     private var proposed: [ReplicaChecker.Place: Progress] = [:]
     private var committed: [UInt32: Progress] = [:]
@@ -48,6 +49,9 @@ struct CutChecker {
             let place = ReplicaChecker.Place(group: reading.group, number: reading.term)
             proposed[place, default: Progress()].note(reading.lastIndex, in: turn)
         }
+        if reading.group > 0, reading.applied > 0, reading.slots == nil, !reading.isRetired {
+            tenantGroups.insert(reading.group)
+        }
         guard let slots = reading.slots else { return }
         let size = reading.isRetired ? 0 : slots.count
         if reading.applied < sizes[reading.group]?[size] ?? .max {
@@ -72,7 +76,8 @@ struct CutChecker {
             {
                 earliest = (commit, entry)
             }
-            guard position.group != .system else { continue }
+            // The system group and tenant groups have no slots of keys.
+            guard position.group != .system, !tenantGroups.contains(group) else { continue }
             // A group's slots only become fewer, so this is an upper bound.
             slots +=
                 sizes[group]?.filter { $0.value <= position.index }.keys.min() ?? HashSlot.count

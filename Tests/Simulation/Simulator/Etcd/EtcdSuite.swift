@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import NodeCore
 internal import Slots
 
@@ -80,12 +81,11 @@ public struct EtcdSuite {
         -> [(what: String, times: Int)]
     {
         func sum(_ faults: Fault...) -> Int { faults.reduce(0) { $0 + report.faults[$1] } }
-        let moved = simulation.etcd.tenants.count { simulation.group(ofKey: $0.tenant) ?? 1 != 1 }
         let faults: [(what: String, times: Int)] = [
             ("crashes", sum(.leaderKilled, .processKilled, .powerCut)),
             ("partitions", sum(.partition, .leaderIsolated, .oneWayCut)),
             ("splits", sum(.groupSplit)), ("merges", sum(.groupsMerged)),
-            ("tenants in new groups", moved),
+            ("tenants in new groups", sum(.tenantsSplit)),
             ("replicas moved", sum(.replicaDropped)),
             ("snapshots written", report.snapshotsWritten),
             ("snapshots installed", report.snapshotsInstalled), ("cold loads", sum(.coldLoad)),
@@ -103,10 +103,9 @@ extension Simulation {
         invariantFailed("the run has no etcd workload")
     }
 
-    /// The newest group that has the slot of a key or tenant on a running node.
-    func group(ofKey key: String) -> UInt32? {
-        let slot = HashSlot.of(key: Array(key.utf8).span)
-        return nodes.flatMap { $0.process?.readings() ?? [] }
-            .filter { $0.slots?.contains(slot.raw) == true }.map(\.group).max()
+    /// The tenant's own group in the newest map; nil while it has none.
+    func group(ofTenant name: String) -> UInt32? {
+        let slot = HashSlot.of(key: Array(name.utf8).span)
+        return map?.tenantGroups.first { $0.slots.spans(slot) }?.id
     }
 }

@@ -106,6 +106,7 @@ struct ReplicaReading {
     var slots: ClosedRange<UInt16>?
     /// It has given up its slots in a merge.
     var isRetired = false
+    var isBetweenStates = false
     var keyBytes = 0
     /// The last eviction that it has proposed as the current leader; 0 if there is none.
     var lastEviction: UInt64 = 0

@@ -397,6 +397,7 @@ final class SimulatedProcess {
                 lastIndex: $0.lastIndex,
                 appliedTerm: $0.appliedTerm, hasCommittedInTerm: $0.hasCommittedInTerm,
                 slots: $0.isRetired ? nil : $0.slots, isRetired: $0.isRetired,
+                isBetweenStates: $0.isBetweenStates,
                 keyBytes: $0.keyBytes, lastEviction: $0.lastEviction, logBytes: $0.logBytes)
         }
     }
@@ -578,7 +579,7 @@ extension CommandTimer {
     /// A timer that makes its times up. They do not advance the simulation's clock.
     fileprivate convenience init(slowShare: Double, seed: UInt64) {
         var (random, now) = (SeededGenerator(seed: seed), Instant(nanoseconds: 0))
-        self.init {
+        self.init(turnBudget: .milliseconds(5)) {
             now = now + (random.happens(slowShare) ? .milliseconds(3) : .microseconds(1))
             return now
         }

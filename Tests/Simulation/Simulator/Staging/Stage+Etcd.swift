@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import RESP
 
 /// SKEIN.ETCD in scenarios whose only workload is `EtcdWorkload`. Client 1 must be connected.
@@ -8,6 +9,25 @@ extension Stage {
 
     /// A tenant for what the model does not know, such as imports. Its slot is in the upper half, too.
     var uncheckedTenant: String { "x" }
+
+    /// Creates a tenant, and returns a stage whose subject is its tenant group.
+    func withGroup(ofTenant name: String) throws(ScenarioError) -> Stage {
+        try connect(1, to: try waitForLeader())
+        try demand(ClientCommand("SKEIN.ETCD", "CONFIGURE", name, "RETENTION", "0"))
+        return try awaitGroup(ofTenant: name)
+    }
+
+    /// Waits until a tenant that exists is split off, and returns a stage whose subject is its group.
+    func awaitGroup(ofTenant name: String) throws(ScenarioError) -> Stage {
+        try wait("the group of tenant \(name)", within: .seconds(20)) {
+            guard let group = simulation.group(ofTenant: name) else { return false }
+            return simulation.map?.group(group)?.parent == nil && leader(of: group) != nil
+        }
+        pass(.milliseconds(200))
+        var stage = self
+        stage.subject = simulation.group(ofTenant: name) ?? subject
+        return stage
+    }
 
     /// Records a request to the checked tenant, which must then be sent.
     func record(_ request: EtcdRequest) -> Call {

@@ -48,9 +48,9 @@ extension Stage {
     }
 
     /// The running nodes that have a replica of a group.
-    func holders(of group: UInt32 = 1) -> [Int] { nodes.filter { reading($0, group) != nil } }
+    func holders(of group: UInt32? = nil) -> [Int] { nodes.filter { reading($0, group) != nil } }
 
-    /// Waits until group 1 is on these nodes, and nothing moves.
+    /// Waits until the subject is on these nodes, and nothing moves.
     func awaitHolders(_ wanted: [Int], within: Interval) throws(ScenarioError) {
         try wait("the group to be on the nodes \(wanted)", within: within) {
             holders() == wanted && placements.allSatisfy { !$0.contains(" to ") }

@@ -6,6 +6,8 @@ internal import RESP
 /// Client 0 makes the final reads; scenarios control the others directly.
 struct Stage {
     let simulation: Simulation
+    /// The group that `reading`, `leader` and `holders` refer to unless they are given another.
+    var subject: UInt32 = 1
 
     init(_ simulation: Simulation) {
         self.simulation = simulation
@@ -65,8 +67,8 @@ struct Stage {
 
     var nodes: ClosedRange<Int> { simulation.nodeNumbers }
 
-    func reading(_ node: Int, _ group: UInt32 = 1) -> ReplicaReading? {
-        simulation.nodes[node].process?.readings().first { $0.group == group }
+    func reading(_ node: Int, _ group: UInt32? = nil) -> ReplicaReading? {
+        simulation.nodes[node].process?.readings().first { $0.group == group ?? subject }
     }
 
     /// The readings of every group on each node, in order; nil for a node that is down or excluded.
@@ -75,7 +77,8 @@ struct Stage {
     }
 
     /// The node that leads a group in the highest term, ignoring frozen nodes.
-    func leader(of group: UInt32 = 1, except: Int? = nil) -> Int? {
+    func leader(of group: UInt32? = nil, except: Int? = nil) -> Int? {
+        let group = group ?? subject
         var best: (node: Int, term: UInt64)?
         for node in nodes where node != except && simulation.hasKeys(node, of: group) {
             // Not from `reading`, which reads all groups: scenarios ask this after every event.

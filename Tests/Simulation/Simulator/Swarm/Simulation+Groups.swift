@@ -5,10 +5,13 @@ internal import Snapshot
 
 /// Groups come and go: the operator's splits and merges, and what must be left of them in the end.
 extension Simulation {
-    /// The groups that have slots in the newest map, in the order of their slots.
-    var liveGroups: [UInt32] { map?.groups.map(\.id) ?? Array(1...UInt32(options.groups)) }
+    /// The tenant groups of the newest map.
+    var tenantGroups: [UInt32] { map?.tenantGroups.map(\.id) ?? [] }
 
-    var groupCount: Int { map?.groups.count ?? options.groups }
+    /// The groups that hold keys in the newest map, in the order of their slots.
+    var liveGroups: [UInt32] { map?.keyGroups.map(\.id) ?? Array(1...UInt32(options.groups)) }
+
+    var groupCount: Int { map?.keyGroups.count ?? options.groups }
 
     /// Whether the newest map has given the group's slots to the child of a merge.
     func isMerged(_ group: UInt32) -> Bool {
@@ -39,7 +42,9 @@ extension Simulation {
             noteEnd(ofMergeInto: child, next)
         }
         for group in next.groups where group.id > last.lastGroup {
-            counts.add(group.merge == nil ? .groupSplit : .groupsMerged)
+            counts.add(
+                group.slots.holdsTenants
+                    ? .tenantsSplit : group.merge == nil ? .groupSplit : .groupsMerged)
             if let merge = group.merge, operations.merged.isDisjoint(with: merge.parents.map(\.id))
             {
                 counts.add(.mergedUnasked)

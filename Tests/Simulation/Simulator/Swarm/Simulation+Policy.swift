@@ -38,7 +38,7 @@ extension Simulation {
     /// How the groups differ from their policies, in words.
     var policyBreaches: [String] {
         guard let map else { return ["there is no cluster"] }
-        return ([0] + liveGroups).compactMap { group in
+        return ([0] + liveGroups + tenantGroups).compactMap { group in
             breach(by: group, map).map { "g\(group) \($0)" }
         }
     }

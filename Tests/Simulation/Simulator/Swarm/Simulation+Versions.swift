@@ -13,6 +13,7 @@ extension Simulation {
     /// Called before a process starts.
     func considerUpgrade(_ number: Int) {
         let node = nodes[number]
+        if node.life == 0, let version = options.version { node.version = version }
         guard options.mixesVersions, node.version < newVersion else { return }
         if node.life == 0 {
             // A spare may join when the cluster no longer speaks the old version.

@@ -65,6 +65,8 @@ public struct SwarmOptions: Sendable {
     /// The engine's internal limits, in some runs so small that they are reached often.
     var limits = NodeLimits()
     var tiering = TieringOptions()
+    /// The newest cluster version that the nodes speak at first; nil for the program's.
+    var version: UInt32?
     /// The nodes are upgraded to a simulated next version.
     public var mixesVersions = false
 

@@ -1,34 +1,44 @@
 /// Metrics in Prometheus's text format. The libraries for it count within their own process, and cannot take over the
 /// histograms of another one.
-struct Exposition {
-    enum Kind: String { case counter, gauge, histogram, summary }
-    typealias Labels = KeyValuePairs<String, String>
+public struct Exposition {
+    public enum Kind: String, Sendable { case counter, gauge, histogram, summary }
+    public typealias Labels = KeyValuePairs<String, String>
 
     /// A histogram or a summary: `parts` are its buckets or quantiles.
-    struct Distribution {
-        var count = 0.0
-        var sum = 0.0
-        var parts: [(bound: Double, value: Double)] = []
+    public struct Distribution {
+        public var count, sum: Double
+        public var parts: [(bound: Double, value: Double)]
+
+        public init(
+            count: Double = 0, sum: Double = 0, parts: [(bound: Double, value: Double)] = []
+        ) {
+            (self.count, self.sum, self.parts) = (count, sum, parts)
+        }
     }
 
     private var families: [(name: String, lines: String)] = []
     private var places: [String: Int] = [:]
 
+    public init() {}
+
     /// The samples of one name stay together, as the format demands.
-    var text: String { families.map(\.lines).joined() }
+    public var text: String { families.map(\.lines).joined() }
 
     // Without a value, nothing is added.
 
-    mutating func gauge(_ name: String, _ help: String, _ value: Double?, _ labels: Labels = [:]) {
+    public mutating func gauge(
+        _ name: String, _ help: String, _ value: Double?, _ labels: Labels = [:]
+    ) {
         add(name, .gauge, help, value, labels)
     }
 
-    mutating func counter(_ name: String, _ help: String, _ value: Double?, _ labels: Labels = [:])
-    {
+    public mutating func counter(
+        _ name: String, _ help: String, _ value: Double?, _ labels: Labels = [:]
+    ) {
         add(name, .counter, help, value, labels)
     }
 
-    mutating func add(
+    public mutating func add(
         _ name: String, _ kind: Kind, _ help: String, _ value: Double?, _ labels: Labels = [:]
     ) {
         guard let value else { return }
@@ -36,7 +46,7 @@ struct Exposition {
         families[place].lines += Self.line(name, labels.map { ($0.key, $0.value) }, value)
     }
 
-    mutating func histogram(
+    public mutating func histogram(
         _ name: String, _ help: String, _ times: Distribution, _ labels: Labels = [:]
     ) {
         let labels = labels.map { ($0.key, $0.value) }
@@ -47,7 +57,7 @@ struct Exposition {
         add(name, .histogram, help, lines, times, labels)
     }
 
-    mutating func summary(
+    public mutating func summary(
         _ name: String, _ help: String, _ times: Distribution, _ labels: Labels = [:]
     ) {
         let labels = labels.map { ($0.key, $0.value) }
