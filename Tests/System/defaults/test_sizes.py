@@ -8,6 +8,7 @@ import random
 import re
 import resource
 import signal
+import time
 
 import pytest
 
@@ -148,7 +149,10 @@ def test_snapshots_in_nearly_full_memory(site):
     with pytest.raises(SystemExit, match="refused"):
         write_all(port, 1_000_000)
     assert "errorstat_OOM" in info(port, "errorstats")
-    keys = int(call(port, "DBSIZE")[1:]) * 85 // 100
+    # Under a limit on addresses, the capacity falls as the heap grows. It is measured once a second, so a fast load overshoots it.
+    time.sleep(1.5)
+    memory = info(port, "memory")
+    keys = int(0.85 * int(call(port, "DBSIZE")[1:]) * min(1, int(memory["dataset_capacity"]) / int(memory["used_memory_dataset"])))
     assert call(port, "FLUSHALL") == b"+OK"
     write_all(port, keys)
     log = pathlib.Path(site.path("n1.log"))

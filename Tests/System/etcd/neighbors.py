@@ -104,7 +104,8 @@ class RedisClients:
         try:
             yield
         finally:
-            wait(lambda: running.done() or self.admin("SCRIPT", "KILL") == b"+OK", "the script is killed", 60)
+            # The script outlives a client that has timed out, and a leader that lags may not have begun it yet. A later write waits for it.
+            wait(lambda: self.admin("SCRIPT", "KILL") and running.done() and self.admin("DEL", "{s}none") == b":0", "the script is killed", 180)
         self.count("endless scripts")
 
     def pipelines(self, words, what, depth):

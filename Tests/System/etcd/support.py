@@ -5,7 +5,7 @@ import contextlib
 import os
 import random
 
-from ..harness import nodes, run, wait
+from ..harness import TOOL, nodes, run, wait
 from ..harness.cluster import Node
 from ..harness.site import Site
 from .client import GRPC, JSON, TIMEOUT
@@ -166,3 +166,9 @@ def tenant_group(node, tenant="default", *login):
         group = dict(field.split("=") for field in line.partition(":")[2].split(",") if field).get("group")
         return group and b":" + group.encode() not in [row[1][row[1].index(b"$number") + 1] for row in client("SKEIN.GROUPS")[1]] and int(group)
     return wait(find, "the tenant %s has its own group" % tenant, 60)
+
+
+def split_keys(node):
+    """Splits the first group of keys. That is refused while tenants are leaving it."""
+    wait(lambda: "cannot be split" not in run(TOOL, "group", "split", 1, "-p", node.port, code=None), "the group is split")
+    wait(lambda: len(node.client()("SKEIN.GROUPS")[1]) > 1, "the node knows both groups")

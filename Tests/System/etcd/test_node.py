@@ -8,6 +8,7 @@ import time
 from ..harness import TOOL, run, wait
 from ..harness.resp import info
 from .commands import ALL, Tenant, plain, start
+from .support import split_keys, tenant_group
 
 
 def user(node, name, rules):
@@ -130,8 +131,9 @@ def test_waiting(site):
         assert waiter.ok("WAIT", 1000, 0, "", 100)[5] == []
         assert time.monotonic() - began >= 0.1
         assert "ERR" in waiter("WAIT", 1, 0, "", 2 ** 63 - 1)
-    delay(lambda: run(TOOL, "group", "split", 1, "-p", members[0].port))
-    holder = wait(lambda: next((node for node in members if "group=2,leads=1" in info(node.port, "etcd").get("etcd_tenant_a", "")), None),
+    delay(lambda: split_keys(members[0]))
+    leading = "group=%d,leads=1" % tenant_group(next(node for node in members if "etcd_tenant_a" in info(node.port, "etcd")), "a")
+    holder = wait(lambda: next((node for node in members if leading in info(node.port, "etcd").get("etcd_tenant_a", "")), None),
                   "the new group has the tenant")
     delay(lambda: run(TOOL, "node", "drain", holder.name, "-p", holder.port))
     for rules in ["resetkeys"], ["allkeys", "off"]:

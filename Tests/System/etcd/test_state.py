@@ -1,12 +1,13 @@
 """Tenants in backups, recoveries, encrypted directories and value stores."""
 
+import json
 import random
 
 from ..harness import TOOL, run, wait
 from ..harness.resp import info
 from ..security.support import files
 from .commands import Tenant, plain, start
-from .support import tenant_group
+from .support import split_keys, tenant_group
 
 NAMES = ["a", "b", "c", "d", "default"]
 MARKER = b"MARKER-7d01c3be"
@@ -77,7 +78,7 @@ def test_recover(site):
     first, second, third = members = start(site, 3, "initial-groups 2")
     save(first)
     state = fill(first)
-    run(TOOL, "group", "split", 1, "-p", first.port)
+    split_keys(first)
     for name, (revision, _) in state.items():
         wait(lambda: "revision=%d," % revision in info(first.port, "etcd").get("etcd_tenant_" + name, ""), "n1 has all writes")
     for node in members:
@@ -150,8 +151,9 @@ def test_recover_without_a_tenant(site):
     members = start(site, 2, "replication-factor 1")
     state = fill(members[0])
     held = lambda node: {name[len("etcd_tenant_"):] for name in info(node.port, "etcd") if name.startswith("etcd_tenant_")}
-    wait(lambda: len(held(members[0]) | held(members[1])) == 5 and min(map(len, map(held, members))) == 2
-         and "HEALTHY" in run(TOOL, "status", "--wait", "-p", members[0].port), "the tenants are spread", 90)
+    wait(lambda: len(held(members[0]) | held(members[1])) == 5, "each tenant is on some node")
+    wait(lambda: sorted(len(held(each)) for each in members) == [2, 3] and all(
+        line["group"] != 1 for line in json.loads(run(TOOL, "etcd", "list", "-o", "json", "-p", members[0].port))["tenants"]), "the tenants are spread", 90)
     node = next(each for each in members if info(each.port, "replication")["role"] == "master")
     kept = held(node)
     for each in members:

@@ -23,7 +23,7 @@ def load(port, commands, window=20):
         while not (done.is_set() and lines[0] == sent[0]):
             data = client.recv(1 << 20)
             if not data or b"-" in data:
-                refusals.append(data[:200])
+                refusals.append(data[max(0, data.find(b"-")):][:200])
                 # This ends the sender, wherever it waits.
                 client.shutdown(socket.SHUT_RDWR)
                 return answered.release(window)

@@ -28,6 +28,14 @@ extension DirectoryMergeTests {
         try #require(cluster.run { cluster.lines.contains { $0.contains(event + " ") } })
     }
 
+    /// Waits for the merge, and returns its group's id. Tenant groups may have taken lower ones.
+    private func mergedGroup(of cluster: EngineCluster) throws -> UInt32 {
+        try run(cluster, untilEvent: "group-merged")
+        let words = cluster.lines.first { $0.contains("group-merged ") }?.split(separator: " ")
+        return try #require(
+            words?.first { $0.hasPrefix("group=g") }.flatMap { UInt32($0.dropFirst(7)) })
+    }
+
     /// Checks the keys and the tenants' revisions, and that the node takes transactions and restarts.
     private func expectRecovered(_ value: Int, _ cluster: EngineCluster, on node: Int) throws {
         try expectKeys(value, cluster, on: node)
@@ -62,15 +70,18 @@ extension DirectoryMergeTests {
     func `writes to a merged group are kept`(hasSnapshot: Bool, isInPlace: Bool) throws {
         let cluster = try merging(seed: 1)
         let node = cluster.nodes[0]
-        try #require(cluster.run { node.snapshots.files.keys.contains { $0.hasPrefix("g3-") } })
+        let merged = try mergedGroup(of: cluster)
+        try #require(
+            cluster.run { node.snapshots.files.keys.contains { $0.hasPrefix("g\(merged)-") } })
         try write(2, cluster)
         cluster.run(milliseconds: 200)
         cluster.stop(0)
         node.snapshots.files = node.snapshots.files.filter {
-            hasSnapshot || !$0.key.hasPrefix("g3-")
+            hasSnapshot || !$0.key.hasPrefix("g\(merged)-")
         }
-        let kept = try remains(of: node).interruptedMerges().allGroups.map(\.id)
-        #expect(kept == (hasSnapshot ? [3] : [1, 2, 3]))
+        let kept = try remains(of: node).interruptedMerges().allGroups
+            .filter { !$0.slots.holdsTenants }.map(\.id)
+        #expect(kept == (hasSnapshot ? [merged] : [1, 2, merged]))
         if isInPlace {
             try recoverInPlace(node, of: cluster)
         } else {
@@ -85,10 +96,11 @@ extension DirectoryMergeTests {
         cluster.run(milliseconds: 15_000)
         let node = cluster.nodes[1]
         try #require(try remains(of: node).map.isDropped(1))
-        node.snapshots.files = node.snapshots.files.filter { !$0.key.hasPrefix("g3-") }
+        let merged = try mergedGroup(of: cluster)
+        node.snapshots.files = node.snapshots.files.filter { !$0.key.hasPrefix("g\(merged)-") }
         #expect(
-            refusal([stale, try remains(of: node)]).hasPrefix("none of these directories holds g3.")
-        )
+            refusal([stale, try remains(of: node)])
+                .hasPrefix("none of these directories holds g\(merged)."))
         #expect(throws: ClusterRecoveryError.self) { try recoverInPlace(node, of: cluster) }
         try recoverInPlace(cluster.nodes[2], of: cluster)
         try expectRecovered(1, cluster, on: 2)

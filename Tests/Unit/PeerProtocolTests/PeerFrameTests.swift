@@ -125,7 +125,7 @@ import Testing
             name: "n1", node: 1, storeID: StoreID(77), boot: 3, membership: .empty,
             cluster0: 5, cluster1: 6, clientHost: "127.0.0.1", clientPort: 7001, admitted: [],
             versions: 7...9)
-        hello.diskBytes = 1 << 30
+        (hello.diskBytes, hello.fullTenantGroups) = (1 << 30, [5, 9])
         var bytes = ByteBuffer()
         hello.encode(into: &bytes)
         bytes.append(littleEndian: UInt64(1234))

@@ -11,11 +11,11 @@ import Testing
         // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one. And `isWarmingUp`.
         // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
         // And `slack`, `estimate` and `windowScale`: none has distant peers. And `electionStep`: none times its syncs.
-        // And `notices`: none defers a commit notice.
+        // And `notices`: none defers a commit notice. And `stall`: none has etcd clients.
         #expect(MemoryLayout<RaftCore>.size == 1114)
         #expect(MemoryLayout<Progress>.size == 272)
         #expect(MemoryLayout<Durability>.size == 104)
-        #expect(MemoryLayout<PairLiveness.Peer>.size == 376)
+        #expect(MemoryLayout<PairLiveness.Peer>.size == 400)
     }
 
     @Test func `the same state later has the same fingerprint, another state has another`() {

@@ -49,6 +49,8 @@ public struct MemoryLimits {
     /// The size of each tenant group on this node; nil if the cluster has none.
     private var tenantGroups: [GroupID: Int]?
     private var tenantBytes = 0
+    /// By how much they may grow before one of them can be full.
+    private var tenantHeadroom = Int.max
     private var coldBytes = 0
     private var pendingBytes = 0
     private var own = Node(processBytes: 0, maxMemory: 0)
@@ -129,7 +131,8 @@ public struct MemoryLimits {
             return MemoryShare.unlimited
         }
         let (free, reserve) = (limit - tenantBytes, limit / 2 / (groups.count + 1))
-        if free <= groups.values.reduce(reserve, { $0 + max(0, reserve - $1) }) {
+        tenantHeadroom = free - groups.values.reduce(reserve) { $0 + max(0, reserve - $1) }
+        if tenantHeadroom <= 0 {
             fullTenantGroups = groups.filter { $0.value >= min(reserve, 2 * free) }.keys.sorted()
         }
         return max(reserve, free / groups.count) / 2
@@ -158,7 +161,7 @@ public struct MemoryLimits {
         let capacity = own.processBytes > 0 ? Self.capacity(ofProcess: own.processBytes) : .max
         let limit = min(capacity, smallestMaxMemory ?? .max)
         let ofKeys = min(limit / 10 * 9 - keyBytes - pendingBytes - readerBytes, freeBytes ?? .max)
-        return max(0, min(ofKeys, tenantBytesMax.map { $0 - tenantBytes } ?? .max))
+        return max(0, min(ofKeys, tenantHeadroom - pendingBytes))
     }
 
     /// What one command or transaction may add: the memory that is free before tiering or eviction begins, or else half
