@@ -22,6 +22,12 @@ extension RaftCore {
             campaign(transfer: false, now: now, liveness: liveness, effects: &effects)
             return
         }
+        if liveness.isWarmingUp, yieldedTerm != term, hasWarmPeer(now: now, liveness: liveness) {
+            // Only once, since that peer's log may be too short to win.
+            yieldedTerm = term
+            electionDeadline = now + quarter + quarter
+            return
+        }
         setRole(.preCandidate, effects: &effects)
         setLeader(nil, effects: &effects)
         granted.removeAll(keepingCapacity: true)
@@ -30,6 +36,15 @@ extension RaftCore {
             send(
                 .preVote(lastIndex: log.lastIndex, lastTerm: log.lastTerm), to: peers[position],
                 effects: &effects)
+        }
+    }
+
+    /// Whether a voter other than the last leader could serve queries at once.
+    private func hasWarmPeer(now: Instant, liveness: PairLiveness) -> Bool {
+        peers.contains {
+            members.voters.contains($0) && !witnesses.contains($0) && $0 != followed?.leader
+                && liveness.isUp($0, now: now) && !liveness.isWarmingUp($0)
+                && !liveness.isLoading($0)
         }
     }
 

@@ -141,6 +141,8 @@ public struct RaftCore: ~Copyable {
     /// Until then this replica grants no pre-vote to others, so that the election in which it voted
     /// has time to succeed. Nil once it did, or without an election.
     var electionEnd: Instant?
+    /// The term in which this replica has last let a peer campaign first, because its own node was warming up.
+    var yieldedTerm: Term?
     /// When this replica last campaigned, voted or learned of a new term; nil once it knows the winner.
     var electionStep: Instant?
     /// Random part of the election timeout while following.

@@ -134,8 +134,13 @@ extension Keyspace {
     /// When the key or the first of its live fields expires, even if expiry is suspended; `Int64.max` for never.
     public func firstExpiry(of handle: KeyHandle) -> Int64 {
         let item = item(of: handle)
-        let field = item.form == .timedHash ? item.timedHash.nextTime(after: expiryTime) : nil
-        return min(item.hasExpiry ? item.expiry : .max, field ?? .max)
+        return min(item.hasExpiry ? item.expiry : .max, firstFieldExpiry(of: handle) ?? .max)
+    }
+
+    /// The log time at which the next field of a hash expires; nil if none does.
+    public func firstFieldExpiry(of handle: KeyHandle) -> Int64? {
+        let item = item(of: handle)
+        return item.form == .timedHash ? item.timedHash.nextTime(after: expiryTime) : nil
     }
 
     /// Whether the value can be read without blocking. If not, this starts to load it.

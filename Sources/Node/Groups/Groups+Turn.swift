@@ -68,11 +68,14 @@ extension Groups {
         replicas[group].evictLog(
             toBytes: min(context.configuration.raftLogCache, context.capacity.memory.logCacheBytes)
                 / replicas.ids.count)
-        if queryAllowance.defers(group) { replicas[group].deferQueries() }
+        replicas[group].allowQueries(
+            fast: queryAllowance.allowsFast(in: group),
+            slow: queryAllowance.allowsSlow(in: group, now: context.now.boot))
         replicas[group].serveReads(
             defersPeers: context.clientMemory.isFullOfPeerReplies, context.moment)
         queryAllowance.charge(
-            replicas[group].takeQueryWork(), to: group, hasMore: replicas[group].hasMoreToServe)
+            replicas[group].takeQueryWork(), to: group, hasMore: replicas[group].hasMoreToServe,
+            now: context.now.boot)
         sendIndexReplies(group, &peers)
         return hasApplied
     }
@@ -351,7 +354,7 @@ extension Groups {
     /// Hands the host this turn's WAL batch, and the commands for its other threads.
     public mutating func flush(into outbox: inout Outbox, _ context: inout NodeContext) {
         applyAllowance.renew(groups: replicas.active.count)
-        queryAllowance.renew()
+        queryAllowance.renew(now: context.now.boot)
         buildAllowance.renew()
         outbox.batch = wal.seal(now: context.now.boot)
         if let bytes = outbox.batch?.bytes.count, let number = outbox.batch?.number {

@@ -62,7 +62,7 @@ public struct Groups: ~Copyable {
     /// The remaining budget for applying entries in this turn.
     public var applyAllowance: ApplyAllowance
     public var applyTimer = ApplyTimer()
-    var queryAllowance = TurnAllowance(milliseconds: 2)
+    var queryAllowance = QueryAllowance()
     var buildAllowance = TurnAllowance(milliseconds: 1)
     public internal(set) var events: [Event] = []
     var decoder = ArgumentDecoder()

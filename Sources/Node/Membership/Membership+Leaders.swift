@@ -62,11 +62,44 @@ extension Membership {
             peers.isCalm(at, since: since, now: moment.now),
             !moment.liveness.isWarmingUp(follower.id)
         else { return false }
+        return isCaughtUp(follower, group, moment, replicas)
+    }
+
+    private func isCaughtUp(
+        _ follower: FollowerStatus, _ group: GroupID, _ moment: Moment,
+        _ replicas: borrowing LocalReplicas
+    ) -> Bool {
         let inTransit = replicas[group].core.entriesInTransit(
             to: follower.id, now: moment.now, liveness: moment.liveness)
         return follower.isVoter && follower.state == .replicate
             && follower.match + inTransit + EngineLimits.transferLagMax
                 >= replicas[group].core.lastIndex
+    }
+
+    /// Transfers the leadership of groups whose indexes this node is still building to followers that have theirs. Called once a
+    /// second. The first second does not count, because the followers may not have reported their own builds yet.
+    mutating func considerIndexes(_ control: inout LeaderControl, _ context: inout NodeContext) {
+        let isWarmingUp = context.liveness.isWarmingUp
+        guard exchange(&wasWarmingUp, with: isWarmingUp), isWarmingUp, !context.isShuttingDown
+        else { return }
+        let moment = context.moment
+        for group in control.replicas.ids
+        where control.replicas[group].isLeader && control.replicas[group].isBuildingDerivedState {
+            let ready = control.replicas[group].followersWithKeys.filter {
+                !moment.liveness.isWarmingUp($0.id) && map?.member($0.id.raw)?.isDrained != true
+                    && context.cluster.space(of: $0.id) ?? .ample == .ample
+                    && isCaughtUp($0, group, moment, control.replicas)
+            }
+            guard
+                let next = ready.first(where: {
+                    control.transferLeadership(in: group, to: $0.id, moment)
+                })
+            else { continue }
+            context.log(
+                .notice,
+                "leader-transfer group=\(group) to=\(context.name(of: next.id)) reason=building-index"
+            )
+        }
     }
 
     /// Transfers leadership to members with a better disk while this node's is short of space or slow. Called once per turn.

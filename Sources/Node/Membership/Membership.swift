@@ -55,6 +55,8 @@ public struct Membership: ~Copyable {
     public var firstExpansion = FirstExpansion.notAsked
     /// Leadership may be unbalanced, so `arrangeLeaders` must recompute its plan.
     var leadsTooMany = true
+    /// Whether this node was building an index at the last `peersWatched`.
+    var wasWarmingUp = false
     /// The groups that this node is to hand to a better region, as of the last check.
     var leaderReturns: [GroupID: LeaderReturn] = [:]
     /// When this node last learned that a leaving node holds no more keys.
@@ -206,6 +208,7 @@ public struct Membership: ~Copyable {
         _ control: inout LeaderControl, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         tellAwaited(now: context.now.boot, control.replicas, &peers, &context)
+        considerIndexes(&control, &context)
         considerLeaderRegions(&control, peers, &context)
         considerPreference(&control, &peers, &context)
         arrangeLeaders(&control, peers, &context)
@@ -217,7 +220,9 @@ public struct Membership: ~Copyable {
         _ context: borrowing NodeContext
     ) -> Instant {
         prefersPeer(replicas, peers, context) || leadsTooMany && !peers.isEmpty
-            || !leaderReturns.isEmpty ? peers.watchAt : .distantFuture
+            || !leaderReturns.isEmpty
+            || !peers.isEmpty && (wasWarmingUp || context.liveness.isWarmingUp)
+            ? peers.watchAt : .distantFuture
     }
 
     /// When the cluster clock is next compared with those of the peers.

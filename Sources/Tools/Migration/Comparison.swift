@@ -25,7 +25,14 @@ final class Comparison {
     /// The keys of types that Skein does not have.
     private(set) var unsupported: Set<KeyName> = []
 
-    init(_ source: Source, _ target: ImportTarget) {
+    /// Whether JSON documents count as equal if they are alike: see `DocumentLikeness`. An export needs that, since it cannot
+    /// make RedisJSON hold the same bytes.
+    private let acceptsLikeness: Bool
+    /// The documents that were only alike.
+    private(set) var alike: Set<KeyName> = []
+
+    init(_ source: Source, _ target: ImportTarget, acceptsLikeness: Bool = false) {
+        self.acceptsLikeness = acceptsLikeness
         self.source = source
         self.target = target
     }
@@ -148,6 +155,7 @@ final class Comparison {
             names.flatMap { [words("SKEIN.DIGEST") + [$0] + words("\(time)"), expiry + [$0]] },
             in: database)
         var found: [KeyName: Copy] = [:]
+        var documents: [[UInt8]] = []
         for (at, name) in names.enumerated() {
             let (original, own) = (
                 copy(theirs[at][...], at: time), copy(ours[2 * at...2 * at + 1], at: time)
@@ -158,8 +166,22 @@ final class Comparison {
                 continue
             }
             let value = ours[2 * at].number.map { UInt64(bitPattern: $0) }
-            guard wanted != digest(value, expiry: own.expiry, at: time) else { continue }
+            let held = digest(value, expiry: own.expiry, at: time)
+            guard wanted != held else { continue }
             found[KeyName(database: database, name: name)] = original
+            if acceptsLikeness, wanted.last == held.last, let payload = original.payload,
+                (try? DumpedValue(payload: payload.span))?.typeName == "ReJSON-RL"
+            {
+                documents.append(name)
+            }
+        }
+        guard !documents.isEmpty else { return found }
+        let texts = try ask(documents, in: database) { [words("JSON.GET") + [$0]] }
+        let ownTexts = try target.perform(documents.map { words("JSON.GET") + [$0] }, in: database)
+        for (at, name) in documents.enumerated()
+        where DocumentLikeness.areAlike(texts[at].first?.bytes ?? [], ownTexts[at].bytes ?? []) {
+            alike.insert(KeyName(database: database, name: name))
+            found[KeyName(database: database, name: name)] = nil
         }
         return found
     }

@@ -137,7 +137,7 @@ struct ExportCutOver {
         var position = try catchUp()
         for _ in 0..<Self.comparisonsMax {
             say("comparing all keys")
-            let comparison = Comparison(server, cluster)
+            let comparison = Comparison(server, cluster, acceptsLikeness: true)
             try comparison.scan {}
             // The two sides were asked at different times, between which a key may have expired.
             try comparison.recheck()
@@ -151,11 +151,19 @@ struct ExportCutOver {
             let before = exchange(&position, with: try catchUp())
             guard before == position else { continue }
             let differing = comparison.suspects.union(comparison.unsupported)
-            if differing.isEmpty { return (position, comparison.comparedCount) }
+            if differing.isEmpty {
+                if let key = comparison.alike.first {
+                    say(
+                        "warning: RedisJSON has reordered members or changed the last digit of a number in \(comparison.alike.count) documents, such as \(quoted(key: key.name)); they count as equal"
+                    )
+                }
+                return (position, comparison.comparedCount)
+            }
             let names = differing.prefix(5).map { quoted(key: $0.name) }
             throw Refusal(
                 description:
-                    "\(differing.count) keys differ, such as \(names.joined(separator: ", "))")
+                    "\(differing.count) keys differ, such as \(names.joined(separator: ", ")) (to copy all keys again, send the replica REPLICAOF NO ONE, and then REPLICAOF)"
+            )
         }
         throw Refusal(
             description: "keys go on changing, or the replica synchronizes again and again")

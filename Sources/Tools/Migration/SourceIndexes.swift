@@ -61,8 +61,14 @@ final class SourceIndexes {
             return nil
         }
         let names = list.elements.map(\.word)
-        return try zip(names, try Self.describe(names, source)).compactMap { name, info in
-            if let error = info.errorText {
+        let (infos, synonyms) = (
+            try Self.describe(names, source), try Self.describe(names, source, with: "FT.SYNDUMP")
+        )
+        return try names.indices.compactMap { at in
+            let (name, info) = (names[at], infos[at])
+            // Valkey has no synonyms.
+            let knowsSynonyms = synonyms[at].errorText?.hasPrefix("ERR unknown command") != true
+            if let error = info.errorText ?? (knowsSynonyms ? synonyms[at].errorText : nil) {
                 let text = error.lowercased()
                 // It was dropped just now.
                 if text.contains("unknown index") || text.contains("not found")
@@ -74,7 +80,10 @@ final class SourceIndexes {
                 return nil
             }
             let arguments = Self.arguments(describedBy: info)
-            do throws(SearchError) { _ = try IndexDefinition(arguments) } catch {
+            do throws(SearchError) {
+                _ = try IndexDefinition(arguments)
+                guard synonyms[at].elements.isEmpty else { throw .unsupported("FT.SYNUPDATE") }
+            } catch {
                 try refuse(name, "Skein refuses the index \(quoted(key: name)) (\(error.reply))")
                 return nil
             }
@@ -90,11 +99,13 @@ final class SourceIndexes {
         if leftOut.insert(name).inserted { say("warning: \(problem); leaving it out") }
     }
 
-    private static func describe(_ names: Words, _ source: Source) throws -> [ParsedReply] {
+    private static func describe(_ names: Words, _ source: Source, with command: String = "FT.INFO")
+        throws -> [ParsedReply]
+    {
         // In batches, or both sides could block on full socket buffers.
         let replies = try stride(from: 0, to: names.count, by: 64).flatMap {
             try source.primaries[0].connection.call(
-                all: names[$0...].prefix(64).map { words("FT.INFO") + [$0] })
+                all: names[$0...].prefix(64).map { words(command) + [$0] })
         }
         try replies.forEach(throwIfTransient)
         return replies

@@ -167,7 +167,7 @@ struct StreamBatch {
     }
 
     private static let indexCommands = [
-        "ft.create", "ft.alter", "ft.drop", "ft.alias", "ft.internalupdate",
+        "ft.create", "ft.alter", "ft.drop", "ft.alias", "ft.internalupdate", "ft.syn",
     ]
 
     /// The options of XADD, with their arguments.

@@ -1,5 +1,5 @@
 // A Redis module that only holds values of RedisJSON and RedisBloom, so that a real server saves, loads and replicates them.
-// Its JSON.SET stores any text as the root.
+// Its JSON.SET stores any text as the root, and its JSON.GET returns that text.
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -9,12 +9,13 @@
     F(uint64_t, LoadUnsigned, void *) F(double, LoadDouble, void *) F(void *, LoadString, void *) \
     F(void, SaveUnsigned, void *, uint64_t) F(void, SaveDouble, void *, double) F(void, SaveString, void *, void *) \
     F(void *, OpenKey, void *, void *, int) F(void, CloseKey, void *) F(int, ModuleTypeSetValue, void *, void *, void *) \
-    F(void, RetainString, void *, void *) F(int, ReplicateVerbatim, void *) F(int, ReplyWithSimpleString, void *, const char *)
+    F(void, RetainString, void *, void *) F(int, ReplicateVerbatim, void *) F(int, ReplyWithSimpleString, void *, const char *) \
+    F(void *, ModuleTypeGetValue, void *) F(int, ReplyWithString, void *, void *)
 #define DECLARE(result, name, ...) static result (*name)(__VA_ARGS__);
 #define LOOK_UP(result, name, ...) if (look_up("RedisModule_" #name, &name)) return 1;
 FUNCTIONS(DECLARE)
 
-enum { FIELDS_MAX = 256, WRITE = 2 };
+enum { FIELDS_MAX = 256, READ = 1, WRITE = 2 };
 typedef struct { char kind; uint64_t count; double number; void *string; } Field;
 static void *document_type;
 
@@ -52,6 +53,12 @@ static int set_document(void *context, void **words, int count) {
     return ReplyWithSimpleString(context, "OK");
 }
 
+static int get_document(void *context, void **words, int count) {
+    void *key = OpenKey(context, words[1], READ), *text = ModuleTypeGetValue(key);
+    CloseKey(key);
+    return ReplyWithString(context, text);
+}
+
 // The server lives for one test.
 static void leak(void *value) {}
 
@@ -63,5 +70,6 @@ int RedisModule_OnLoad(void **context) {
     SetModuleAttribs(context, "types", 1, 1);
     document_type = CreateDataType(context, "ReJSON-RL", 3, &documents);
     CreateDataType(context, "MBbloom--", 4, &filters);
+    CreateCommand(context, "json.get", get_document, "readonly", 1, 1, 1);
     return CreateCommand(context, "json.set", set_document, "write", 1, 1, 1);
 }

@@ -27,6 +27,17 @@ static int change(void *context, void **words, int count) {
     return ReplyWithSimpleString(context, "OK");
 }
 
+static int has_synonyms;
+
+static int add_synonyms(void *context, void **words, int count) {
+    has_synonyms = 1;
+    return change(context, words, count);
+}
+
+static int list_synonyms(void *context, void **words, int count) {
+    return ReplyWithCallReply(context, Call(context, "EVAL_RO", "cc", has_synonyms ? "return {'car', {'group'}}" : "return {}", "0"));
+}
+
 static void save(void *file, int when) { SaveStringBuffer(file, "saved", sizeof "saved"); }
 
 int RedisModule_OnLoad(void **context) {
@@ -39,5 +50,7 @@ int RedisModule_OnLoad(void **context) {
     for (int at = 0; at < 5; at++) CreateCommand(context, changes[at], change, "write", 0, 0, 0);
     CreateCommand(context, "ft._list", report, "readonly", 0, 0, 0);
     CreateCommand(context, "ft.info", report, "readonly", 0, 0, 0);
+    CreateCommand(context, "ft.synupdate", add_synonyms, "write", 0, 0, 0);
+    CreateCommand(context, "ft.syndump", list_synonyms, "readonly", 0, 0, 0);
     return CreateCommand(context, "ft.describe", describe, "readonly", 0, 0, 0);
 }

@@ -1,4 +1,4 @@
-"""JSON documents and Bloom filters move in and out. No build of the real modules is available: `module_formats` writes their
+"""JSON documents and Bloom filters move in and out. CI has no build of the real modules: `module_formats` writes their
 values, and with `module_types.c` a real server holds them."""
 
 import json
@@ -84,3 +84,20 @@ def test_live(site, reference):
     assert theirs("CONFIG SET rdbcompression no") == "OK"
     for name in "small", "large", "filter":
         assert theirs("DUMP", name)[:-10] == ours("DUMP", name)[:-10], name
+
+
+@with_references("redis8")
+def test_export_accepts_what_redisjson_changes(site, reference):
+    """The test writes to the replica what the real module would hold: a neighboring double, and members in another order."""
+    run("clang", "-shared", "-fPIC", os.path.join(os.path.dirname(__file__), "module_types.c"), "-o", site.path("types.so"))
+    replica, skein = site.redis(reference, "--loadmodule", site.path("types.so"), "--replica-read-only", "no"), site.skein(1)
+    theirs, ours = site.client(replica.port), site.client(skein.base)
+    assert ours("JSON.SET", "k", "$", '{"a":[0.9762551055929201],"b":1}') == theirs("REPLICAOF", "127.0.0.1", skein.base) == "OK"
+    wait_until_sent(ours)
+    wait(lambda: theirs("EXISTS k") == 1, "the replica has the document")
+    command = TOOL, "export", "redis://127.0.0.1:%d" % replica.port, "--cut-over", "-p", skein.base
+    for different in '{"a":[0.97625510559],"b":1}', '{"a":[0.9762551055929201],"b":1.0}', '{"a":[0.9762551055929201],"c":1}':
+        assert theirs("JSON.SET", "k", "$", different) == "OK"
+        assert "'k'" in run(*command, code=1)
+    assert theirs("JSON.SET", "k", "$", '{"b":1,"a":[0.97625510559292]}') == "OK"
+    assert "warning: RedisJSON has reordered members or changed the last digit" in run(*command)

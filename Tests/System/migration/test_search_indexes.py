@@ -1,4 +1,4 @@
-"""A live import copies search indexes. No build of the real modules is available: with `search_module.c`, a real server replies to
+"""A live import copies search indexes. CI has no build of the real modules: with `search_module.c`, a real server replies to
 FT.INFO as Redis's and Valkey's do."""
 
 import os
@@ -18,14 +18,14 @@ REDIS = description("redis", "HASH", "h:", [
     ("title", "t", "TEXT", "WEIGHT", "2", "SORTABLE", "UNF", "NOSTEM"), ("tags", "tags", "TAG", "SEPARATOR", ";", "CASESENSITIVE", "INDEXMISSING"),
     ("n", "n", "NUMERIC", "SORTABLE", "UNF"),
     ("v", "v", "VECTOR", "algorithm", "HNSW", "data_type", "FLOAT32", "dim", 2, "distance_metric", "L2", "M", 8, "ef_construction", 50),
-], ["default_language", "german", "payload_field", "__payload"], ["stopwords_list", ["der"]])
+], ["filter", "@n != 97", "default_language", "german", "payload_field", "__payload"], ["stopwords_list", ["der"]])
 VALKEY = description("valkey", "JSON", "j:", [
     ("$.tags", "tags", "TAG", "SEPARATOR", "", "CASESENSITIVE", "0", "size", "7"),
     ("$.v", "v", "VECTOR", "index", ["capacity", 10, "dimensions", 3, "distance_metric", "COSINE", "data_type", "FLOAT32", "algorithm", ["name", "FLAT"]]),
 ])
 SHAPES = description("shapes", "HASH", "", [("s", "s", "GEOSHAPE", "coord_system", "FLAT")])
 CREATED = {
-    b"redis": "ON HASH PREFIX 1 h: LANGUAGE german STOPWORDS 1 der SCHEMA title AS t TEXT WEIGHT 2 NOSTEM SORTABLE UNF tags AS tags TAG SEPARATOR ; "
+    b"redis": "ON HASH PREFIX 1 h: FILTER @n != 97 LANGUAGE german STOPWORDS 1 der SCHEMA title AS t TEXT WEIGHT 2 NOSTEM SORTABLE UNF tags AS tags TAG SEPARATOR ; "
               "CASESENSITIVE INDEXMISSING n AS n NUMERIC SORTABLE UNF v AS v VECTOR HNSW 10 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 50",
     b"valkey": "ON JSON PREFIX 1 j: SCHEMA $.tags AS tags TAG $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 3 DISTANCE_METRIC COSINE",
 }
@@ -54,10 +54,25 @@ def declared(client):
     return aliases
 
 
+def with_search(site, reference):
+    run("clang", "-shared", "-fPIC", os.path.join(os.path.dirname(__file__), "search_module.c"), "-o", site.path("search.so"))
+    return site.redis(reference, "--loadmodule", site.path("search.so"))
+
+
+@with_references("redis8")
+def test_synonyms_stop_an_import(site, reference):
+    source, skein = with_search(site, reference), site.skein(1)
+    theirs = site.client(source.port)
+    describe(theirs, REDIS)
+    importer = site.tool("import", "redis://127.0.0.1:%d" % source.port, "-p", skein.base)
+    importer.wait_for("in sync")
+    assert theirs("FT.SYNUPDATE redis group car auto") == "OK"
+    importer.wait_for("FT.SYNUPDATE is not supported")
+
+
 @with_references("redis8")
 def test_live(site, reference):
-    run("clang", "-shared", "-fPIC", os.path.join(os.path.dirname(__file__), "search_module.c"), "-o", site.path("search.so"))
-    source, skein = site.redis(reference, "--loadmodule", site.path("search.so")), site.skein(1, "initial-groups 4")
+    source, skein = with_search(site, reference), site.skein(1, "initial-groups 4")
     theirs, ours, url = site.client(source.port), site.client(skein.base), "redis://127.0.0.1:%d" % source.port
     theirs.many([["HSET", "h:%d" % n, "title", "der Titel", "n", n, "v", struct.pack("<2f", n, 0)] for n in range(100)])
     describe(theirs, REDIS, SHAPES, saved=REDIS)
@@ -68,7 +83,7 @@ def test_live(site, reference):
     importer = site.tool("import", url, "-p", skein.base, "--skip-unsupported")
     importer.wait_for("in sync")
     assert declared(ours) == {"redis": "saved"}
-    assert ours("FT.SEARCH", "saved", "@t:titel @n:[98 +inf]", "NOCONTENT") == [2, b"h:98", b"h:99"]
+    assert ours("FT.SEARCH", "saved", "@t:titel @n:[97 +inf]", "NOCONTENT") == [2, b"h:98", b"h:99"]
     describe(theirs, REDIS, VALKEY, saved=REDIS, streamed=VALKEY)
     theirs.many([["FT._CREATEIFNX", "valkey"], ["FT._ALIASADDIFNX", "streamed", "valkey"]])
     wait(lambda: declared(ours) == {"redis": "saved", "valkey": "streamed"}, "the new index is copied")

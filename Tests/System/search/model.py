@@ -51,8 +51,8 @@ def intersection(*parts):
 class Model:
     """For one query. `vectors` are its parameters, and `needs_dialect_2` tells whether a clause does."""
 
-    def __init__(self, chance, documents, writes):
-        self.chance, self.documents, self.writes = chance, documents, writes
+    def __init__(self, chance, documents, writes, is_json):
+        self.chance, self.documents, self.writes, self.is_json = chance, documents, writes, is_json
         self.is_verbatim, self.vectors, self.needs_dialect_2 = chance.random() < 0.15, {}, False
         self.words = {key: {name: words_of(fields.get(name, "")) for name in WEIGHTS} for key, fields in documents.items()}
         self.lengths = {key: sum(map(len, fields.values())) for key, fields in self.words.items()}
@@ -87,7 +87,7 @@ class Model:
         """Returns the part of the word, the pattern's form, and its test."""
         size = self.chance.randint(1, 4)
         part, form = self.chance.choice([(word[:size], "%s*"), (word[:size], "%s*"), (word[-size:], "*%s"), (word[1:size + 1], "*%s*")])
-        return part, form, re.compile(form.replace("*", ".*") % re.escape(part)).fullmatch
+        return part, form, re.compile(form.replace("*", ".*") % re.escape(part) if len(part.encode()) > 1 else "(?!)").fullmatch
 
     def text_pattern(self, names):
         part, form, is_match = self.pattern(self.chance.choice(TERMS))

@@ -5,7 +5,7 @@ from ..harness.marks import variants
 from .support import found, is_error, pairs, refused, three_nodes, write_all
 
 READS = ["FT.SEARCH %s *", "FT.SEARCH %s * LIMIT 0 0", "FT.SEARCH %s @n:[1] NOCONTENT DIALECT 2", "FT.AGGREGATE %s * GROUPBY 0 REDUCE COUNT 0",
-         "FT.AGGREGATE %s * LOAD * WITHCURSOR COUNT 1", "FT.INFO %s"]
+         "FT.AGGREGATE %s * LOAD * WITHCURSOR COUNT 1", "FT.INFO %s", "FT.EXPLAIN %s *", "FT.EXPLAINCLI %s *", "FT.TAGVALS %s tag"]
 # The indexes and aliases that a user with these rules may query.
 RULES = {
     "+@all ~*": {"public", "both", "alias", "all"},
@@ -24,7 +24,7 @@ def prepare(site, groups):
     cluster = three_nodes(site, groups)
     admin = site.client(cluster.base)
     for index in "public PREFIX 1 public:", "both PREFIX 2 public: secret:", "all":
-        assert admin("FT.CREATE %s SCHEMA n NUMERIC" % index) == "OK"
+        assert admin("FT.CREATE %s SCHEMA n NUMERIC tag TAG" % index) == "OK"
     assert admin("FT.ALIASADD alias both") == "OK"
     write_all(admin, [["HSET", "%s:%d" % (prefix, n), "n", n] for prefix in ("public", "secret") for n in range(20)])
     return cluster, admin

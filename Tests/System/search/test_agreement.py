@@ -11,10 +11,10 @@ from .support import blob, is_error, pairs, summary, three_nodes, when_ready
 from .writes import Writes
 
 
-def ordered(keys, field, documents, is_descending):
+def ordered(keys, field, documents, is_descending, is_json):
     """By the field and then by key, with missing values last."""
     present, missing = ([key for key in sorted(keys) if (field in documents[key]) == wanted] for wanted in (True, False))
-    fold = str.lower if field in ("title", "body") else lambda value: value
+    fold = str.lower if field == "title" and not is_json else lambda value: value
     return sorted(present, key=lambda key: fold(documents[key][field]), reverse=is_descending) + missing
 
 
@@ -32,7 +32,7 @@ def draw_search(model):
     options = ["WITHSCORES", "RETURN", 2, "n", "d", "LIMIT", offset, count]
     if chance.random() < 0.35:
         field, is_descending = chance.choice(["n", "price", "title", "body", "code"]), chance.random() < 0.5
-        order, tolerance = ordered(order, field, documents, is_descending), -1
+        order, tolerance = ordered(order, field, documents, is_descending, model.is_json), -1
         options += ["SORTBY", field, "DESC" if is_descending else "ASC"]
 
     def check(reply):
@@ -75,7 +75,7 @@ def create(index):
 
 def compare_query(chance, writes, clusters, counts):
     index = chance.choice(["hash", "json"])
-    model = Model(chance, {key: fields for key, (kind, fields) in writes.databases[0].items() if kind == index and key.startswith("d:")}, writes)
+    model = Model(chance, {key: fields for key, (kind, fields) in writes.databases[0].items() if kind == index and key.startswith("d:")}, writes, index == "json")
     command, draw = ("FT.SEARCH", draw_search) if chance.random() < 0.85 else ("FT.AGGREGATE", draw_aggregation)
     words, check = draw(model)
     words = [command, index, words[0], *["VERBATIM"] * model.is_verbatim, *words[1:], "DIALECT", 2 if model.needs_dialect_2 else chance.choice([1, 2])]

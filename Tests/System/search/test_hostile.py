@@ -16,9 +16,10 @@ SCHEMA = "words TEXT tag TAG n NUMERIC place GEO v VECTOR FLAT 6 TYPE FLOAT32 DI
 NUMBERS = -1, 2**31, 2**63 - 1, -2**63, 2**64, "nan", "inf", "1e999", ""
 VALID = [
     '@words:(common | "w1 common") -@tag:{t1 | t2*} ~w3*', "(@n:[(1 $n] @place:[1 2 300 km])=>[KNN $n @v $v AS d]",
-    "@v:[VECTOR_RANGE 0.5 $v]=>{$YIELD_DISTANCE_AS: d} (*mon)=>{$weight: 2.5}", r'@tag:{"a b" | a\ b | $n} ismissing(@tag)',
+    "@v:[VECTOR_RANGE 0.5 $v]=>{$YIELD_DISTANCE_AS: d} (*mon)=>{$weight: 2.5}", r'@tag:{"a b" | a\ b | $n} ismissing(@tag)', "%%comon%% | w'w?*1' @tag:{w't*'}",
 ]
-EXPRESSIONS = ["(@n + 1) * -2 ^ 3 % 7 / @n", "@tag == 't1' && !(@n >= 3 || exists(@words))", 'substr(upper(@tag), 1, floor(@n))']
+EXPRESSIONS = ["(@n + 1) * -2 ^ 3 % 7 / @n", "@tag == 't1' && !(@n >= 3 || exists(@words))", 'substr(upper(@tag), 1, floor(@n))',
+               "parsetime(timefmt(@n * 1e9, '%c %j'), '%c %j') + month(@n)"]
 
 
 def search(query, *options, vector=blob([1, 2])):
@@ -63,8 +64,16 @@ def malformed():
 def extreme():
     """Each may succeed or be refused."""
     for count in 200, 4000, 100_000:
-        for unit in "*om*", "-w1", "~common", "@n:[-inf +inf]", "@tag:{*t*}", "@place:[0 0 20000 km]", "@v:[VECTOR_RANGE 2 $v]":
-            yield search(" | ".join([unit] * count), "WITHSCORES")
+        for unit in "*om*", "-w1", "~common", "@n:[-inf +inf]", "@tag:{*t*}", "@place:[0 0 20000 km]", "@v:[VECTOR_RANGE 2 $v]", "%%%w11%%%", "w'*?*1'":
+            yield search(" | ".join([unit] * count), "WITHSCORES", "HIGHLIGHT")
+        yield search("common", "LIMIT", 0, COUNT, "HIGHLIGHT", "TAGS", "<" * count, ">" * count)
+        yield search("common", *["HIGHLIGHT", "FIELDS", 1, "words"] * count)
+        yield search("%%%" + "w" * count + "%%%")
+        yield search("w'%sb'" % ("*?" * count))
+        yield "FT.EXPLAIN", "index", "(" * 90 + "common " * count + ")" * 90
+        yield aggregate("APPLY", "timefmt(@n, '%s')" % ("%999999999c" * count), "AS", "x")
+        yield aggregate("APPLY", "+".join(["strlen(timefmt(1, '%s'))" % ("%s" * 90)] * min(count, 150)), "AS", "x")
+        yield "FT.SEARCH", "index", "aa|bb " * min(count, 2000)
         yield search('"%s"' % ("common " * count))
         yield search("common " * count, "SLOP", 1000)
         yield search("-" * count + "common")
@@ -105,6 +114,8 @@ def documents():
                          ("n", "9" * 100_000), ("place", "nan,nan"), ("place", "1e300,91"), ("v", "short"), ("v", blob([math.nan, math.inf])), ("v", blob([0, 0]))]:
         yield "HSET", "h:hostile", field, value
         yield search('("common common" | *aab* | -@tag:{1*})=>[KNN 5 @v $v]', "NOCONTENT", "SORTBY", "n")
+        yield search("common | %%%u1234%%% | w'*a*b'", "HIGHLIGHT")
+        yield "FT.TAGVALS", "index", "tag"
         yield "DEL", "h:hostile"
     yield "FT.CREATE", "paths", "ON", "JSON", "SCHEMA", "$" + "..*" * 12, "AS", "all", "TAG", "$..*", "AS", "some", "TEXT"
     for value in '{"a":' * 120 + '"x"' + "}" * 120, json.dumps(["x"] * 200_000):
@@ -128,7 +139,7 @@ def mutations(chance, count):
         return text
 
     for _ in range(count):
-        yield *search(mutate(chance.choice(VALID), VALID))[:-1], chance.choice([1, 2, 2])
+        yield *search(mutate(chance.choice(VALID), VALID), "HIGHLIGHT")[:-1], chance.choice([1, 2, 2])
         yield "FT.AGGREGATE", "index", "@n:[0 5]", "APPLY", mutate(chance.choice(EXPRESSIONS), EXPRESSIONS), "AS", "x"
 
 

@@ -3,6 +3,8 @@
 import concurrent.futures
 import json
 import pathlib
+import threading
+import time
 
 from ..documents.support import restart
 from ..harness import TOOL, run, wait
@@ -74,14 +76,14 @@ def test_flushes_and_drops(site, groups):
         verify(other)
         assert client(flush) == "OK"
         assert other("FT._LIST") == [], flush
-        refused(other("FT.SEARCH alias *"), "Index not found")
+        refused(other("FT.SEARCH alias *"), "alias: no such index")
 
     populate(client)
     refused(other("FT.CREATE hashes SCHEMA n NUMERIC"), "Index already exists")
     assert client.many([["SET", "h:string", 1], ["HSET", "outside", "n", 1], ["FT.DROPINDEX", "documents"], ["FT.DROPINDEX", "hashes", "DD"]]) == ["OK", 1, "OK", "OK"]
     assert sorted(key.decode() for key in other("KEYS *")) == ["h:string", *keys("j", range(COUNT)), "outside"]
     for name in "hashes", "alias", "documents":
-        refused(other("FT.INFO", name), "Index not found")
+        refused(other("FT.INFO", name), "Unknown index name")
     # A new index of the same name inherits nothing.
     assert client("FT.CREATE documents PREFIX 1 out SCHEMA n TAG") == "OK"
     assert found(other, "documents") == ["outside"]
@@ -95,9 +97,12 @@ def test_transactions_and_scripts(site, groups):
         return client.many([line.split() for line in ("MULTI", *lines, "EXEC")])[-1]
 
     assert transaction("FT.CREATE index SCHEMA n NUMERIC", "HSET a n 1", "HSET b n 2", "FT.SEARCH index * NOCONTENT") == ["OK", 1, 1, [2, b"a", b"b"]]
-    assert transaction("FT.SEARCH index * NOCONTENT", "DEL a", "HSET c n 3") == [[2, b"b", b"c"], 1, 1], "a query runs after the commands on keys"
-    error, written = transaction("FT.SEARCH missing *", "HSET d n 4")
-    refused(error, "Index not found")
+    # These would run in another order.
+    for lines in [("FT.SEARCH index *", "DEL a"), ("FT.INFO index", "GET x", "EVAL return 0"), ("FT.CREATE other SCHEMA n TAG", "FLUSHALL")]:
+        refused(transaction(*lines), "EXECABORT")
+    assert transaction("DEL a", "HSET c n 3", "FT.SEARCH index * NOCONTENT", "HGET c n") == [1, 1, [2, b"b", b"c"], b"3"]
+    written, error = transaction("HSET d n 4", "FT.SEARCH missing *")
+    refused(error, "no such index")
     assert written == 1
     assert client.many([["WATCH", "b"], ["HSET", "b", "n", 5]]) == ["OK", 0]
     assert transaction("FT.DROPINDEX index DD", "HSET b n 6") is None
@@ -167,6 +172,64 @@ def test_memory_limit_and_eviction(site, groups):
         return before == after and len(after) < len(documents) and after
 
     assert wait(compare_after_eviction, "documents are evicted")
+
+
+@variants("groups", [1, 4], slow=[1])
+def test_filter_and_skipped_keys_through_a_failover(site, groups):
+    cluster = three_nodes(site, groups)
+    client = site.client(cluster.base)
+    write_all(client, [["HSET", "h:%d" % n, "n", n] for n in range(100)])
+    assert client("FT.CREATE new SKIPINITIALSCAN SCHEMA n NUMERIC") == client("FT.CREATE odd FILTER @n%2==1 SCHEMA n NUMERIC") == "OK"
+    write_all(client, [["HINCRBY", "h:%d" % n, "n", 1] for n in range(20)])
+    odd = keys("h", [*range(0, 20, 2), *range(21, 100, 2)])
+    leader = cluster.leader()
+    cluster.kill(leader)
+    client = site.client(cluster.ports[leader % 3])
+    assert [found(client, "new"), found(client, "odd")] == [keys("h", range(20)), odd]
+    cluster.start()
+    restart(cluster, 1, 2, 3)
+    client = site.client(cluster.base)
+    assert found(client, "odd") == odd
+    assert client("FT.DROPINDEX odd DD") == "OK"
+    assert sorted(key.decode() for key in client("KEYS *")) == sorted(set(keys("h", range(100))) - set(odd))
+
+
+@variants("groups", [4])
+def test_skipped_keys_beside_other_changes(site, groups):
+    """Another client's change may bring the new index to a group before its creator does."""
+    cluster, stopping = site.skein(1, "initial-groups %d" % groups), threading.Event()
+    client = site.client(cluster.base)
+    write_all(client, [["HSET", "h:%d" % n, "n", n] for n in range(50)])
+
+    def disturb(other, name):
+        while not stopping.is_set():
+            assert other("FT.CREATE %s PREFIX 1 other: SCHEMA n NUMERIC" % name) == other("FT.DROPINDEX", name) == "OK"
+
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        running = [pool.submit(disturb, site.client(cluster.base), name) for name in "ab"]
+        try:
+            for _ in range(site.size(200, 3000)):
+                assert client("FT.CREATE new PREFIX 1 h: SKIPINITIALSCAN SCHEMA n NUMERIC") == "OK"
+                write_all(client, [["HINCRBY", "h:%d" % n, "n", 1] for n in range(10)])
+                assert found(client, "new") == keys("h", range(10))
+                assert client("FT.DROPINDEX new") == "OK"
+        finally:
+            stopping.set()
+    for each in running:
+        each.result()
+
+
+@variants("groups", [1, 4], slow=[1])
+def test_expiry_of_a_field_lets_documents_pass_the_filter(site, groups):
+    """There are more than background expiry removes at once."""
+    client, count = site.client(site.skein(1, "initial-groups %d" % groups).base), 10_000
+    assert client("FT.CREATE free FILTER !exists(@lock) SCHEMA n NUMERIC") == "OK"
+    write_all(client, [["HSETEX", "h:%d" % n, "EX", 1000, "FIELDS", 1, "lock", 1] for n in range(count)] + [["HSET", "h:%d" % n, "n", n] for n in range(count)])
+    assert found(client, "free") == [] and int(pairs(client("FT.INFO free"))[b"hash_indexing_failures"]) == 0
+    end = time.time() + 2
+    write_all(client, [["HPEXPIREAT", "h:%d" % n, int(1000 * end), "FIELDS", 1, "lock"] for n in range(count)])
+    time.sleep(max(0, end + 0.002 - time.time()))
+    assert when_ready(client, "FT.SEARCH", "free", "*", "LIMIT", 0, 0) == [count]
 
 
 @variants("groups", [1, 16], slow=[1])

@@ -10,18 +10,16 @@ SOURCE = os.path.join(sys.prefix, "redis-8.2.1")
 EXCLUDED = {
     "need suggestions, synonyms, dictionaries or spelling": """auto_complete synupdate syndump dict_operations spell_check
         spellcheck_resp3_bytes_keys parsed_commands_execute_in_pipeline""",
-    "need FT.PROFILE, FT.EXPLAIN, FT.CONFIG or _FT.DEBUG": """profile_with_coordinator profile_field_encodings
-        explain dialect dialect_config search_query_with_timeout""",
+    "need FT.PROFILE, FT.CONFIG or _FT.DEBUG": """profile_with_coordinator profile_field_encodings
+        dialect dialect_config search_query_with_timeout""",
     "need the deprecated FT.DEL or FT.MGET": "client get",
-    "need highlighting": "summarize",
+    "need SUMMARIZE": "summarize",
     "need GEOSHAPE": "geoshape geoshapes_query_intersects_and_disjoint geoshapes_query_contains_and_within",
-    "need PHONETIC, Chinese, or FILTER, LANGUAGE_FIELD or SKIPINITIALSCAN in a schema": """phonetic_matcher search_chinese_tokenization
-        index_definition search_language_field skip_initial_scan""",
-    "need FT.TAGVALS": "tags",
+    "need PHONETIC, Chinese or LANGUAGE_FIELD": "phonetic_matcher search_chinese_tokenization index_definition search_language_field",
     "pass their other scorers and stop at HAMMING, which needs payloads": "scorer_with_new_default_scorer",
     "expect the order of insertion": "aggregations_groupby",
 }
-PASSED = 151
+PASSED = 157
 
 
 @slow

@@ -12,6 +12,7 @@ from Tests.System.harness.nodes import Redis, Skein, newer_server, wait_until_an
 from Tests.System.harness.resp import NULL, NULL_ARRAY, NULL_BULK, call
 from . import access, commands, libraries, newer, scripts, values
 from .generator import EdgeCommands, Generator
+from .modules import main as modules
 from .report import render
 from .runner import Runner
 from .shrink import shrink
@@ -41,6 +42,9 @@ def arguments():
                         help="random calls of cjson, cmsgpack, struct and bit in scripts; --commands of each")
     parser.add_argument("--acl", action="store_true", help="users with random rules, and what they are refused")
     parser.add_argument("--events", action="store_true", help="compare keyspace notifications, too")
+    parser.add_argument("--modules", metavar="HOST:PORT", help="compare FT.*, JSON.* and BF.* with this server, which has the real "
+                        "modules; --commands counts the queries. It is emptied!")
+    parser.add_argument("--record", action="store_true", help="with --modules: record its results for the search suite instead")
     parser.add_argument("--self-test", action="store_true",
                         help="redis-server against itself (must agree) and against an odd one (must not)")
     options = parser.parse_args()
@@ -154,6 +158,20 @@ def compare_with_skein(options):
             server.stop()
 
 
+def compare_modules(options):
+    host, port = options.modules.rsplit(":", 1)
+    reference = host, int(port)
+    if options.record:
+        return modules.record(reference, options) or 0
+    if options.skein:
+        return modules.compare(reference, ("127.0.0.1", int(options.skein.split(",")[0])), options)
+    cluster = Skein(3 if options.mode == "follower" else 1, "--initial-groups", str(options.groups))
+    try:
+        return modules.compare(reference, cluster.nodes()[0], options)
+    finally:
+        cluster.stop()
+
+
 def self_test(options):
     """Tests the tester: it must find no difference between
     equal servers, and a small one where there is one."""
@@ -183,6 +201,6 @@ def main():
     if options.groups > 1:
         values.has_groups = True
     print("differential: seed %d" % options.seed, flush=True)
-    found = self_test(options) if options.self_test else compare_with_skein(options)
+    found = (self_test if options.self_test else compare_modules if options.modules else compare_with_skein)(options)
     print("differential: %s (seed %d)" % ("passed" if found == 0 else "FAILED, %d differences" % found, options.seed))
     sys.exit(0 if found == 0 else 1)

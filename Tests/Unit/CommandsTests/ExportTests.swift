@@ -256,6 +256,8 @@ private let kinds = ["string", "list", "hash", "set", "zset", "stream"]
             #expect((40..<400).contains(sentBytes(line)), "\(line)")
         }
         #expect(sentBytes(#"JSON.SET k $["'"] 2"#) > 10_000)
+        #expect(sentBytes("JSON.SET k $.n 2") < 1000)
+        #expect(sentBytes(#"JSON.MERGE k $ {"\u0020s":1}"#) > 10_000)
     }
 
     @Test func `edits that nobody reads are given up`() {

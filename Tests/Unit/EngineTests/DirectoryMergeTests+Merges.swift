@@ -1,5 +1,6 @@
 import Cluster
 import Raft
+import Slots
 import Snapshot
 import Testing
 

@@ -37,6 +37,26 @@ import Testing
         #expect(try !status(cluster).remedies.contains { $0.hasPrefix("no memory for search") })
     }
 
+    @Test(arguments: [0, 137, 311, 590, 843, 1021])
+    func `an election is won by a node that has its indexes`(delay: Int) throws {
+        let (cluster, leader, node) = try stalled()
+        cluster.run(milliseconds: delay)
+        cluster.stop(leader)
+        #expect(cluster.run { cluster.leader() != nil })
+        #expect(cluster.leader() == 3 - leader - node)
+    }
+
+    @Test func `a node without its indexes leads if no other can, and then hands over`() throws {
+        let (cluster, leader, node) = try stalled()
+        let other = 3 - leader - node
+        cluster.stop(other)
+        try #require(cluster.expect(":1\r\n", to: "DEL k\r\n", try cluster.open(leader)) == nil)
+        cluster.stop(leader)
+        try cluster.start(other)
+        #expect(cluster.run { cluster.leader() == node })
+        #expect(cluster.run { cluster.leader() == other })
+    }
+
     @Test func `a leader that stops prefers a node that has its indexes`() throws {
         // Of two followers with equal logs, the first one would be chosen.
         let (cluster, leader, node) = try stalled()

@@ -8,11 +8,11 @@ import Testing
     @Test func `a new field is added to the fingerprint, or left out on purpose`() {
         // If a size differs, check whether `RaftCore+Fingerprint.swift` must encode the new field,
         // then update it here. `witnesses` is left out: no model has any. So is `doubtsLeader`: none sleeps.
-        // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one. And `isWarmingUp`.
+        // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one. And `isWarmingUp` and `yieldedTerm`.
         // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
         // And `slack`, `estimate` and `windowScale`: none has distant peers. And `electionStep`: none times its syncs.
         // And `notices`: none defers a commit notice. And `stall`: none has etcd clients.
-        #expect(MemoryLayout<RaftCore>.size == 1114)
+        #expect(MemoryLayout<RaftCore>.size == 1130)
         #expect(MemoryLayout<Progress>.size == 272)
         #expect(MemoryLayout<Durability>.size == 104)
         #expect(MemoryLayout<PairLiveness.Peer>.size == 400)

@@ -59,10 +59,10 @@ struct ReadBacklog: ~Copyable {
     /// How often each read is parked: an origin may send one twice.
     private var parkedCounts: [Name: Int] = [:]
 
-    /// Whether these are the slices of queries.
-    let isOfQueries: Bool
+    /// Which slices of queries these are, if any.
+    let queue: QueryQueue
 
-    init(isOfQueries: Bool = false) { self.isOfQueries = isOfQueries }
+    init(_ queue: QueryQueue = .none) { self.queue = queue }
 
     var isEmpty: Bool { items.isEmpty && parked.isEmpty }
     var hasParked: Bool { !parked.isEmpty }
@@ -168,6 +168,16 @@ struct ReadBacklog: ~Copyable {
         guard let item = items.popFirst() else { invariantFailed("no read to remove") }
         bytes.consume(item.length)
         waiting = min(waiting, items.count)
+    }
+
+    /// Moves the first read to the end of another backlog, where it waits for a new round.
+    mutating func moveFirst(to other: inout ReadBacklog) {
+        guard var item = items.first else { invariantFailed("no read to move") }
+        (item.round, item.clock, item.wasParked) = (0, nil, false)
+        other.items.append(item)
+        Self.copy(item.length, from: bytes, to: &other.bytes)
+        other.waiting += 1
+        removeFirst()
     }
 
     // MARK: Cold values

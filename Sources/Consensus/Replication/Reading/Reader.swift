@@ -12,7 +12,10 @@ public struct Reader: ~Copyable {
     /// WATCHes, which wait longer than other reads.
     private var watches = ReadBacklog()
     /// The slices of queries, which get a limited share of each turn. Only a leader has any.
-    private var queries = ReadBacklog(isOfQueries: true)
+    private var queries = ReadBacklog(.fast)
+    private var slowQueries = ReadBacklog(.slow)
+    /// Whether one slice of `slowQueries` may run in this turn.
+    var mayServeSlowQuery = false
     /// Requests for the read index, this replica's and its followers'.
     public var readIndex = ReadIndexRequests()
     /// Whether reads of this turn relied on the lease.
@@ -22,10 +25,12 @@ public struct Reader: ~Copyable {
     private let addressOnly = AddressOnly()
 
     /// Bytes of the waiting reads, without WATCHes.
-    public var backlogBytes: Int { backlog.byteCount + queries.byteCount }
+    public var backlogBytes: Int { backlog.byteCount + queries.byteCount + slowQueries.byteCount }
     /// Whether reads other than WATCHes and queries wait.
     public var hasBacklog: Bool { !backlog.isEmpty }
-    var isEmpty: Bool { backlog.isEmpty && watches.isEmpty && queries.isEmpty }
+    var isEmpty: Bool {
+        backlog.isEmpty && watches.isEmpty && queries.isEmpty && slowQueries.isEmpty
+    }
 
     mutating func add(
         _ command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
@@ -48,6 +53,7 @@ public struct Reader: ~Copyable {
         backlog.removeAll()
         watches.removeAll()
         queries.removeAll()
+        slowQueries.removeAll()
         readIndex.removeAll()
     }
 
@@ -55,6 +61,7 @@ public struct Reader: ~Copyable {
         backlog.checkInvariants()
         watches.checkInvariants()
         queries.checkInvariants()
+        slowQueries.checkInvariants()
         readIndex.checkInvariants()
     }
 
@@ -96,18 +103,22 @@ public struct Reader: ~Copyable {
     ) {
         // Speculatively executed commands come before a WATCH, and have no index yet.
         let hasWatches = watches.waiting > 0 && !state.isSpeculating
-        guard backlog.waiting + queries.waiting > 0 || hasWatches, core.committedInTerm else {
+        guard backlog.waiting + queries.waiting + slowQueries.waiting > 0 || hasWatches,
+            core.committedInTerm
+        else {
             return
         }
         // Under the lease they join the last confirmed round, unless earlier reads wait for a later one.
         var round = core.confirmedReadRound
-        if round < max(1, backlog.lastRound, watches.lastRound, queries.lastRound)
+        if round
+            < max(1, backlog.lastRound, watches.lastRound, queries.lastRound, slowQueries.lastRound)
             || !core.holdsLease(now: moment.now, liveness: moment.liveness)
         {
             round = core.beginReadRound()
         }
         backlog.assign(round: round, index: core.commit)
         queries.assign(round: round, index: core.commit)
+        if slowQueries.waiting > 0 { slowQueries.assign(round: round, index: core.commit) }
         guard hasWatches else { return }
         watches.assign(round: round, index: core.lastIndex)
     }
@@ -118,9 +129,12 @@ public struct Reader: ~Copyable {
     mutating func prepare(_ core: borrowing RaftCore, _ state: borrowing ReplicatedState) {
         readIndex.replyToConfirmed(core)
         hasMoreToServe = false
-        if backlog.hasParked || queries.hasParked, !state.isSpeculating, let tier = state.tier {
+        if backlog.hasParked || queries.hasParked || slowQueries.hasParked, !state.isSpeculating,
+            let tier = state.tier
+        {
             backlog.unpark(upTo: tier.completedTicket)
             queries.unpark(upTo: tier.completedTicket)
+            slowQueries.unpark(upTo: tier.completedTicket)
         }
     }
 
@@ -137,6 +151,13 @@ public struct Reader: ~Copyable {
             let ofQueries = serveBacklog(
                 clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
             swap(&backlog, &queries)
+            if let ofQueries { ofReads = max(ofReads ?? .min, ofQueries) }
+        }
+        if !slowQueries.isEmpty, clock != nil {
+            swap(&backlog, &slowQueries)
+            let ofQueries = serveBacklog(
+                clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
+            swap(&backlog, &slowQueries)
             if let ofQueries { ofReads = max(ofReads ?? .min, ofQueries) }
         }
         guard !watches.isEmpty else { return (ofReads, nil) }
@@ -188,14 +209,17 @@ public struct Reader: ~Copyable {
                 invariantFailed("a read with an index and without a clock")
             }
             let start = state.context.reply.bytes.count
-            let derivedState = backlog.isOfQueries ? state.context.derivedStateIfNeeded() : nil
-            if start > ReplicationLimits.replyBytesAtOnce || derivedState?.mayServe == false
-                || share.isUsedUp
-            {
+            let derivedState = backlog.queue == .none ? nil : state.context.derivedStateIfNeeded()
+            let mayServe =
+                backlog.queue == .slow
+                ? exchange(&mayServeSlowQuery, with: false) : derivedState?.mayServe ?? true
+            if start > ReplicationLimits.replyBytesAtOnce || !mayServe || share.isUsedUp {
                 hasMoreToServe = true
                 return nil
             }
             derivedState?.mayAwaitValues = !item.wasParked
+            derivedState?.queue = backlog.queue
+            defer { derivedState?.queue = .none }
             var status: ReplyStatus =
                 item.isStep || state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
             if !item.flags.contains(.abandoned), status == .complete {
@@ -222,6 +246,11 @@ public struct Reader: ~Copyable {
                     let tier = state.tier
                 {
                     backlog.parkFirst(until: tier.lastTicket)
+                    continue
+                }
+                if let derivedState, exchange(&derivedState.isTooSlow, with: false) {
+                    backlog.moveFirst(to: &slowQueries)
+                    hasMoreToServe = true
                     continue
                 }
                 if outcome == .moved || outcome == .divided { status = .moved }

@@ -5,12 +5,17 @@ extension Replica {
     /// Whether it could not serve queries now, because it is scanning its keys.
     public var isBuildingDerivedState: Bool { state.context.derivedState?.isBuilding ?? false }
 
-    /// Leaves the waiting queries to the next turn.
-    public func deferQueries() { state.context.derivedState?.deferQueries() }
+    /// Sets which of its queues of queries `serveReads` may serve in this turn.
+    public mutating func allowQueries(fast: Bool, slow: Bool) {
+        if !fast { state.context.derivedState?.deferQueries() }
+        reader.mayServeSlowQuery = slow
+    }
     /// Whether reads or queries are left for the next turn.
     public var hasMoreToServe: Bool { reader.hasMoreToServe }
     /// About the nanoseconds that queries have taken since the last call.
-    public func takeQueryWork() -> Int { state.context.derivedState?.takeQueryWork() ?? 0 }
+    public func takeQueryWork() -> (fast: Int, slow: Int) {
+        state.context.derivedState?.takeQueryWork() ?? (0, 0)
+    }
 
     /// See `DerivedState.maintain`. Returns nil if the replica has no derived state.
     public mutating func maintainDerivedState(groups: Int, mayBuild: Bool, mayGrow: Bool)

@@ -23,22 +23,32 @@ public protocol DerivedState: AnyObject {
     func maintain(_ keyspace: borrowing Keyspace, groups: Int, mayBuild: Bool, mayGrow: Bool)
         -> (buildWork: Int, hasFreed: Bool)
 
-    /// Whether the next query may run in this turn.
+    /// Whether the next query of the fast queue may run in this turn.
     var mayServe: Bool { get }
     /// Whether the next query may stop without a reply to wait for cold values. If not, it loads them by blocking.
     var mayAwaitValues: Bool { get set }
     /// Set when a query has stopped so.
     var awaitsValues: Bool { get set }
-    /// Lets no more queries run in this turn.
+    /// The queue that the next query comes from.
+    var queue: QueryQueue { get set }
+    /// Set when a query of the fast queue has stopped without a reply, and must be moved to the slow one.
+    var isTooSlow: Bool { get set }
+    /// Lets no more queries of the fast queue run in this turn.
     func deferQueries()
-    /// The work of queries since the last call.
-    func takeQueryWork() -> Int
+    /// The work of each queue's queries since the last call.
+    func takeQueryWork() -> (fast: Int, slow: Int)
 
     /// Returns the state for a keyspace that was split off at `slot`.
     func split(at slot: HashSlot, for keyspace: borrowing Keyspace) -> Self
     /// Returns the state for a keyspace that was merged from those of `parents`, in the order of their slots.
     static func joining(_ parents: [any DerivedState], for keyspace: borrowing Keyspace) -> Self
     func checkInvariants(against keyspace: borrowing Keyspace)
+}
+
+/// Where a slice of a query waits at its leader. Each begins in the fast queue, and is moved if it turns out to take long, so
+/// that cheap queries never wait behind many expensive ones.
+public enum QueryQueue {
+    case none, fast, slow
 }
 
 extension Keyspace {

@@ -3,6 +3,7 @@ public import Search
 /// The arguments of `FT.AGGREGATE` behind the index's name.
 public struct AggregateRequest {
     enum Step {
+        case load([(source: [UInt8], alias: [UInt8]?)])
         case apply([UInt8], alias: [UInt8])
         case filter([UInt8])
         case group(by: ArraySlice<[UInt8]>, reducers: [Reduction])
@@ -42,11 +43,22 @@ public struct AggregateRequest {
 
     /// Without its loads, which the `Pipeline` determines.
     private(set) var selection: Selection
-    private(set) var loads: [(source: [UInt8], alias: [UInt8]?)] = []
     private(set) var steps: [Step] = []
     public private(set) var cursor: CursorOptions?
+    /// `WITHCOUNT`: the total is exact, even if `LIMIT` is reached early.
+    private(set) var wantsCount = false
     /// In milliseconds; 0 for none.
     public private(set) var timeout: Int64 = 0
+
+    /// About the memory of its expressions, once they are parsed.
+    public var expressionBytes: Int {
+        steps.reduce(0) {
+            switch $1 {
+            case .apply(let text, _), .filter(let text): $0 + 64 * text.count
+            default: $0
+            }
+        }
+    }
 
     public init(_ arguments: ArraySlice<[UInt8]>) throws(SearchError) {
         var words = ArgumentReader(arguments)
@@ -68,7 +80,7 @@ public struct AggregateRequest {
         switch option {
         case "ADDSCORES": selection.wantsScores = true
         case "TIMEOUT": timeout = try words.milliseconds(for: option)
-        case "WITHCOUNT", "WITHOUTCOUNT": break
+        case "WITHCOUNT", "WITHOUTCOUNT": wantsCount = option == "WITHCOUNT"
         case "WITHCURSOR":
             cursor = CursorOptions()
             try cursor?.read(from: &words)
@@ -77,7 +89,7 @@ public struct AggregateRequest {
             if words.take("*") {
                 selection.loadsAll = true
             } else {
-                loads += try words.namedList(for: option)
+                steps.append(.load(try words.namedList(for: option)))
             }
         case "APPLY":
             let text = try words.string(for: option)
@@ -96,7 +108,7 @@ public struct AggregateRequest {
             let offset = try words.integer(for: option, in: 0...1 << 60)
             steps.append(
                 .limit(offset: offset, count: min(1 << 60, try words.integer(for: option))))
-        case "WITHSCHEMA", "FORMAT": throw .unsupported(option)
+        case "WITHSCHEMA", "FORMAT", "HIGHLIGHT", "SUMMARIZE": throw .unsupported(option)
         default: throw ArgumentReader.unknown(word)
         }
     }

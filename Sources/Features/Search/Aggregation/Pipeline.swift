@@ -1,26 +1,30 @@
+internal import Bytes
 public import RESP
 public import Search
 
 /// Executes the steps of `FT.AGGREGATE` on the client's node, a slice at a time.
 ///
-/// The groups send the rows that `selection` finds, in any order. The pipeline always ends with an `Arrangement`, so its result
-/// does not depend on that order.
+/// The groups send the rows that `selection` finds. If a step sorts or groups them, their order does not matter. Otherwise
+/// they are streamed, in the order of their keys' positions. Either way the result does not depend on the number of groups.
 public struct Pipeline {
     /// What the groups must execute.
     public private(set) var selection: Selection
-    public private(set) var result = AggregateResult()
+    public var result = AggregateResult()
     private var stages: [any Stage] = []
     /// The number of columns before the first `GROUPBY`, and the column of each load.
     private var (width, loaded) = (0, [Int]())
+    /// The next row is the last.
     private var input: [Row] = []
     private var hasEnded = false
     private var isNearest = false
+    private let wantsCount: Bool
 
     /// - Parameter seed: for RANDOM_SAMPLE.
     public init(_ request: AggregateRequest, _ definition: IndexDefinition, seed: UInt64)
         throws(SearchError)
     {
         selection = request.selection
+        wantsCount = request.wantsCount
         let plan = try Plan(selection, definition)
         isNearest = plan.nearestCount != nil
         let loadsAll = selection.loadsAll
@@ -30,14 +34,26 @@ public struct Pipeline {
         for name in (selection.wantsScores ? [Plan.scoreName] : []) + plan.distanceNames {
             try columns.load(name, as: name)
         }
-        for (source, alias) in request.loads {
-            try columns.load(Columns.name(source), as: alias ?? Columns.name(source))
-        }
         let parameters = try selection.parameterTable()
         for step in request.steps { try add(step, &columns, parameters, seed: seed) }
         _ = arrangement()
         close(columns)
+        // The fields of `LOAD *` take the place of what the index has.
+        if loadsAll, !definition.isJSON { selection.implicitLoads = [] }
         result.names = columns.names
+        head = stages.first { !($0 is Evaluation) } as? Arrangement
+        if head?.keys.isEmpty == false { head = nil }
+        head?.isStreaming = true
+    }
+
+    /// The first stage that depends on other rows, if it only counts them.
+    private var head: Arrangement?
+
+    /// Whether the rows must arrive in order, and results are available before the input has ended.
+    public var isStreaming: Bool { head != nil }
+    /// Whether `LIMIT` has been reached, so that further rows would change nothing. `LIMIT 0 0` asks for their number.
+    public var isSatisfied: Bool {
+        !wantsCount && head.map { $0.end > $0.offset && $0.total >= $0.end } ?? false
     }
 
     // MARK: Compiling
@@ -47,6 +63,13 @@ public struct Pipeline {
         seed: UInt64
     ) throws(SearchError) {
         switch step {
+        case .load(let list):
+            guard list.count <= SearchLimits.loadsMax else {
+                throw SearchError("A query can load at most \(SearchLimits.loadsMax) fields")
+            }
+            for (source, alias) in list {
+                try load(Columns.name(source), as: alias ?? Columns.name(source), &columns)
+            }
         case .apply(let text, let alias):
             let expression = try ExpressionParser.parse(text, parameters: parameters, &columns)
             stages.append(Evaluation(expression, into: try columns.writing(alias)))
@@ -61,14 +84,19 @@ public struct Pipeline {
                 }
                 keys.append(try SortKey(from: &words, &columns))
             }
-            if (stages.last as? Arrangement)?.keys.isEmpty == false { stages.append(Arrangement()) }
+            // Redis refuses a second one.
+            if arrangement().hasSortBy { stages.append(Arrangement()) }
             let arrangement = arrangement()
-            arrangement.keys = keys
-            arrangement.end = min(arrangement.end, most ?? .max)
+            (arrangement.keys, arrangement.hasSortBy) = (keys, true)
+            arrangement.count = most.map { min($0, 1 << 60) } ?? arrangement.count
+            // Its keys may come from a step behind the `LIMIT` that it is combined with.
+            if stages.last !== arrangement {
+                stages.removeAll { $0 === arrangement }
+                stages.append(arrangement)
+            }
         case .limit(let offset, let count):
             let arrangement = arrangement()
-            arrangement.offset = offset
-            arrangement.end = min(arrangement.end, offset + count)
+            (arrangement.offset, arrangement.count) = (offset, count)
         case .group(let properties, let reductions):
             var (keys, reducers, grouped) = ([Int](), [Reducer](), Columns())
             let names = properties.map(Columns.name)
@@ -87,9 +115,24 @@ public struct Pipeline {
         }
     }
 
-    /// The last stage, after adding one if need be. As in Redis, `SORTBY` and `LIMIT` in a row are one step.
+    /// A name keeps its value, unless an earlier step has merely read it from the index.
+    private mutating func load(_ source: [UInt8], as name: [UInt8], _ columns: inout Columns)
+        throws(SearchError)
+    {
+        guard let column = columns.names.firstIndex(of: name) else {
+            _ = try columns.load(source, as: name)
+            return
+        }
+        guard columns.loads.contains(where: { $0.column == column && $0.isImplicit }),
+            !stages.contains(where: { ($0 as? Evaluation)?.column == column })
+        else { return }
+        stages.append(Evaluation(.column(try columns.load(source, as: nil)), into: column))
+    }
+
+    /// The arrangement since the last `GROUPBY`, after adding one if need be. As in Redis, `SORTBY` and `LIMIT` are one step,
+    /// even with others between them.
     private mutating func arrangement() -> Arrangement {
-        if let last = stages.last as? Arrangement { return last }
+        if let last = stages.last(where: { !($0 is Evaluation) }) as? Arrangement { return last }
         let added = Arrangement()
         stages.append(added)
         return added
@@ -102,6 +145,7 @@ public struct Pipeline {
         }
         width = columns.names.count
         selection.loads = columns.loads.map(\.source)
+        selection.implicitLoads = Set(columns.loads.indices.filter { columns.loads[$0].isImplicit })
         loaded = columns.loads.map(\.column)
     }
 
@@ -110,7 +154,7 @@ public struct Pipeline {
     /// The memory of the rows that it holds, except for those that wait for `run`.
     public var byteCount: Int { stages.reduce(result.byteCount) { $0 + $1.byteCount } }
 
-    public mutating func add(_ rows: [Row]) { input += rows }
+    public mutating func add(_ rows: [Row]) { input.insert(contentsOf: rows.reversed(), at: 0) }
 
     /// No more rows will come.
     public mutating func endInput() { hasEnded = true }
@@ -119,13 +163,14 @@ public struct Pipeline {
     public mutating func run() throws(SearchError) -> Bool {
         var work = Work(budget: Work.millisecond)
         while !work.isExhausted {
+            if isSatisfied { input = [] }
             if let row = input.popLast() {
                 try pass(record(of: row), from: 0, &work)
             } else if hasEnded, let at = stages.firstIndex(where: \.hasMore) {
                 work.spend(200)
                 try pass(try stages[at].emit(&work), from: at + 1, &work)
             } else {
-                result.total = (stages.last as? Arrangement)?.total ?? 0
+                result.total = (stages.last { $0 is Arrangement } as? Arrangement)?.total ?? 0
                 return true
             }
         }
@@ -133,7 +178,7 @@ public struct Pipeline {
     }
 
     private func record(of row: Row) -> Record {
-        var values = [Value](repeating: .null, count: width)
+        var values = [Value](repeating: .missing, count: width)
         for (column, value) in zip(loaded, row.content?.values ?? []) { values[column] = value }
         let origin: Value = isNearest ? .list([row.rank, .text(row.key)]) : .text(row.key)
         return Record(values: values, fields: row.content?.fields ?? [], origin: origin)
@@ -143,6 +188,7 @@ public struct Pipeline {
         throws(SearchError)
     {
         guard var record else { return }
+        work.spend(100)
         for stage in stages[start...] {
             work.spend(100 + 10 * record.values.count)
             guard let next = try stage.accept(record, &work) else { return }
@@ -154,12 +200,12 @@ public struct Pipeline {
 
 /// The rows of an aggregation that have not been sent yet.
 public struct AggregateResult {
-    /// The number of rows before the last `LIMIT`.
+    /// The number of rows that have reached the last `SORTBY` or `LIMIT`.
     public fileprivate(set) var total = 0
     /// The memory of the rows, and of the names that the reply repeats in each.
     public private(set) var byteCount = 0
-    fileprivate var names: [[UInt8]] = [] {
-        didSet { nameBytes = names.reduce(0) { $0 + $1.count } }
+    fileprivate var names: [[UInt8]?] = [] {
+        didSet { nameBytes = names.reduce(0) { $0 + ($1?.count ?? 0) } }
     }
     private var nameBytes = 0
     private var records: [Record] = []
@@ -176,6 +222,7 @@ public struct AggregateResult {
     public mutating func writeNext(to reply: inout ReplyWriter) {
         let record = exchange(&records[sent], with: Record(values: [], origin: .null))
         sent += 1
+        if 2 * sent >= records.count { records.removeFirst(exchange(&sent, with: 0)) }
         byteCount -= record.byteCount + nameBytes
         Row.Content(values: record.values, fields: record.fields).write(naming: names, to: &reply)
     }

@@ -48,6 +48,8 @@ struct Reducer {
             column = try columns.reading(Columns.name(try words.string(for: option)))
         }
         if kind == .quantile { parameter = try words.number(for: option, in: 0...1) }
+        // The resolution of Redis's approximation. Here the result is exact.
+        if kind == .quantile, !words.isAtEnd { _ = try words.integer(for: option) }
         if kind == .sample { parameter = Double(try words.integer(for: option, in: 0...1000)) }
         if kind == .first, words.take("BY") { order = try SortKey(from: &words, &columns) }
         guard words.isAtEnd else { throw ArgumentReader.bad(option, "Too many arguments") }
@@ -62,13 +64,17 @@ struct Reducer {
         let value = record.values[column]
         switch kind {
         case .distinct, .roughlyDistinct, .list:
-            var elements = value.isNull ? [] : [value]
+            var elements = (kind == .list ? value.isMissing : value.isNull) ? [] : [value]
             if kind == .list, case .list(let values) = value { elements = values }
             return elements.reduce(0) {
                 $0 + (state.distinct.insert($1).inserted ? 2 * $1.byteCount : 0)
             }
         case .first:
-            let candidate = [value, order.map { record.values[$0.column] } ?? .null, record.origin]
+            guard order == nil || !value.isMissing else { return 0 }
+            let key = order.map { record.values[$0.column] } ?? .missing
+            let candidate = [
+                value.isMissing ? .null : value, key.isNull ? .missing : key, record.origin,
+            ]
             if !state.values.isEmpty {
                 let byKey = candidate[1].compare(
                     to: state.values[1], isDescending: order?.isDescending ?? false)
@@ -77,7 +83,7 @@ struct Reducer {
             return Value.list(candidate).byteCount
                 - Value.list(exchange(&state.values, with: candidate)).byteCount
         case .sample:
-            guard !value.isNull else { return 0 }
+            guard !value.isMissing else { return 0 }
             // Vitter's algorithm R.
             state.count += 1
             guard state.values.count >= Int(parameter) else {
@@ -115,7 +121,7 @@ struct Reducer {
         switch kind {
         case .count: return .number(Double(state.count))
         case .distinct, .roughlyDistinct: return .number(Double(state.distinct.count))
-        case .sum: return .number(state.number)
+        case .sum: return .number(state.count == 0 ? .nan : state.number)
         case .minimum: return .number(state.count == 0 ? .infinity : state.number)
         case .maximum: return .number(state.count == 0 ? -.infinity : state.number)
         case .average: return .number(state.number / Double(state.count))
@@ -127,7 +133,7 @@ struct Reducer {
             let rank = Int((parameter * Double(state.count)).rounded(.up))
             return state.count == 0 ? .number(.nan) : state.values.sorted()[max(1, rank) - 1]
         case .list: return .list(state.distinct.sorted())
-        case .first: return state.values[0]
+        case .first: return state.values.first ?? .null
         case .sample: return .list(state.values)
         }
     }

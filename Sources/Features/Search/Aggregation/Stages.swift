@@ -22,7 +22,7 @@ extension Stage {
 /// `APPLY`, or `FILTER` if it has no column.
 final class Evaluation: Stage {
     private let expression: Expression
-    private let column: Int?
+    let column: Int?
 
     init(_ expression: Expression, into column: Int?) {
         self.expression = expression
@@ -48,7 +48,8 @@ final class Grouping: Stage {
     /// The number of columns behind it: the keys, the reducers' results, and those that later steps add.
     var width = 0
     private var numbers: [[Value]: Int] = [:]
-    private var groups: [(keys: [Value], states: [Reducer.State])] = []
+    /// Equal keys may be written differently. Those of the record with the lowest origin are shown, whichever came first.
+    private var groups: [(keys: [Value], origin: Value, states: [Reducer.State])] = []
     private var random: SeededGenerator
     private(set) var byteCount = 0
 
@@ -61,7 +62,7 @@ final class Grouping: Stage {
     func accept(_ record: Record, _ work: inout Work) throws(SearchError) -> Record? {
         var combinations: [[Value]] = [[]]
         for key in keys {
-            var values = [record.values[key]]
+            var values = [record.values[key].isMissing ? .null : record.values[key]]
             if case .list(let elements) = values[0] {
                 values = elements.isEmpty ? [.null] : elements
             }
@@ -73,7 +74,12 @@ final class Grouping: Stage {
         }
         for combination in combinations {
             try work.charge((1 + reducers.count) * (100 + record.byteCount / 4))
-            let number = numbers[combination] ?? begin(combination)
+            let number = numbers[combination] ?? begin(combination, record.origin)
+            if combination.contains(where: \.hasOwnText), record.origin < groups[number].origin {
+                byteCount +=
+                    Value.list(combination).byteCount - Value.list(groups[number].keys).byteCount
+                (groups[number].keys, groups[number].origin) = (combination, record.origin)
+            }
             for (at, reducer) in reducers.enumerated() {
                 byteCount += reducer.add(record, to: &groups[number].states[at], &random)
             }
@@ -81,24 +87,24 @@ final class Grouping: Stage {
         return nil
     }
 
-    private func begin(_ keys: [Value]) -> Int {
+    private func begin(_ keys: [Value], _ origin: Value) -> Int {
         numbers[keys] = groups.count
-        groups.append((keys, reducers.map { _ in Reducer.State() }))
-        byteCount += Value.list(keys).byteCount + 64 * (2 + reducers.count)
+        groups.append((keys, origin, reducers.map { _ in Reducer.State() }))
+        byteCount += Value.list(keys).byteCount + origin.byteCount + 64 * (2 + reducers.count)
         return groups.count - 1
     }
 
     var hasMore: Bool { !groups.isEmpty }
 
     func emit(_ work: inout Work) throws(SearchError) -> Record? {
-        let (keys, states) = groups.removeLast()
+        let (keys, _, states) = groups.removeLast()
         if groups.isEmpty { byteCount = 0 }
         numbers[keys] = nil
         var values = keys
         for (reducer, state) in zip(reducers, states) {
             values.append(try reducer.result(of: state, &work))
         }
-        values += repeatElement(.null, count: width - values.count)
+        values += repeatElement(.missing, count: width - values.count)
         return Record(values: values, origin: .list(keys))
     }
 }
@@ -123,8 +129,15 @@ final class Arrangement: Stage {
 
     var keys: [SortKey] = []
     var offset = 0
-    /// The end of the page, or of `MAX`.
-    var end = Int.max
+    /// That of `LIMIT` or `MAX`.
+    var count: Int?
+    /// Whether it passes records on at once, because it has no keys and they arrive in order.
+    var isStreaming = false
+
+    /// The end of the page. As in Redis, sorting keeps ten rows by default.
+    var end: Int { count.map { offset + $0 } ?? (hasSortBy ? 10 : .max) }
+    /// `SORTBY 0` has no keys, but limits the rows all the same.
+    var hasSortBy = false
     /// The number of records that it has accepted.
     private(set) var total = 0
     private(set) var byteCount = 0
@@ -133,6 +146,7 @@ final class Arrangement: Stage {
 
     func accept(_ record: Record, _ work: inout Work) throws(SearchError) -> Record? {
         total += 1
+        guard !isStreaming else { return total > offset && total <= end ? record : nil }
         let (entry, bytes) = (Entry(record: record, keys: keys), record.byteCount)
         try work.charge(300 + bytes / 4)
         if heap.count >= end {
@@ -153,5 +167,15 @@ final class Arrangement: Stage {
         emitted += 1
         record.origin = .number(Double(emitted))
         return emitted > offset ? record : nil
+    }
+}
+
+extension Value {
+    fileprivate var hasOwnText: Bool {
+        switch self {
+        case .matches: true
+        case .numeral(let number, _): number.magnitude >= 0x1p53
+        default: false
+        }
     }
 }

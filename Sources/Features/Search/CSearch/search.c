@@ -5,6 +5,7 @@
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <utf8proc.h>
 
 skein_lowercase_result skein_lowercase(const uint8_t *text, size_t count) {
@@ -33,8 +34,30 @@ const uint8_t *skein_stem(skein_stemmer *stemmer, const uint8_t *word, size_t co
     return stem;
 }
 
-int skein_contains(const uint8_t *text, size_t count, const uint8_t *part, size_t part_count) {
-    return part_count == 0 || (count >= part_count && memmem(text, count, part, part_count));
+ptrdiff_t skein_find(const uint8_t *text, size_t count, const uint8_t *part, size_t part_count) {
+    if (part_count == 0) return 0;
+    const uint8_t *found = count >= part_count ? memmem(text, count, part, part_count) : NULL;
+    return found ? found - text : -1;
+}
+
+skein_date skein_split_time(int64_t seconds) {
+    time_t time = seconds;
+    struct tm parts;
+    if (!gmtime_r(&time, &parts)) return (skein_date){0};
+    return (skein_date){1, (int64_t)parts.tm_year + 1900, parts.tm_mon, parts.tm_mday, parts.tm_wday, parts.tm_yday};
+}
+
+size_t skein_format_time(uint8_t *text, size_t capacity, const uint8_t *format, int64_t seconds) {
+    time_t time = seconds;
+    struct tm parts;
+    return gmtime_r(&time, &parts) ? strftime((char *)text, capacity, (const char *)format, &parts) : 0;
+}
+
+int skein_parse_time(const uint8_t *text, const uint8_t *format, int64_t *seconds) {
+    struct tm parts = {0};
+    if (!strptime((const char *)text, (const char *)format, &parts)) return 0;
+    *seconds = timegm(&parts);
+    return 1;
 }
 
 int skein_format_general(char *text, size_t capacity, double value) { return snprintf(text, capacity, "%.12g", value); }

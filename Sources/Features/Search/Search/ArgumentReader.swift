@@ -8,6 +8,8 @@ public struct ArgumentReader {
     public init(_ arguments: ArraySlice<[UInt8]>) { rest = arguments }
 
     public var isAtEnd: Bool { rest.isEmpty }
+    /// The number of arguments that are left.
+    var count: Int { rest.count }
     /// The next argument in upper case, without reading it; empty at the end.
     public var nextKeyword: String { rest.first?.keyword ?? "" }
 

@@ -30,7 +30,11 @@ public final class Indexer: DerivedState {
     var uploads = Uploads()
     /// The work that queries may still do in this turn.
     private var allowance = Work.millisecond
-    private var queryWork = 0
+    private var queryWork = (fast: 0, slow: 0)
+    /// The hashes of the selections whose last slice was slow.
+    var slowSelections: Set<UInt64> = []
+    public var queue = QueryQueue.none
+    public var isTooSlow = false
     /// See `Served.needsValues`.
     public var mayAwaitValues = false, awaitsValues = false
 
@@ -38,11 +42,12 @@ public final class Indexer: DerivedState {
 
     public var mayServe: Bool { allowance > 0 }
     public func deferQueries() { allowance = 0 }
-    public func takeQueryWork() -> Int { exchange(&queryWork, with: 0) }
+    public func takeQueryWork() -> (fast: Int, slow: Int) { exchange(&queryWork, with: (0, 0)) }
 
     func chargeQuery(_ units: Int) {
+        guard queue != .slow else { return queryWork.slow += units }
         allowance -= units
-        queryWork += units
+        queryWork.fast += units
     }
 
     /// Whether some index cannot serve queries until it has scanned the keyspace.
@@ -85,7 +90,7 @@ public final class Indexer: DerivedState {
         writeBudget.base = budget
         var work = Work(budget: writeBudget.current)
         if let segment = garbage.popLast() {
-            garbageBytes -= segment.heapBytes
+            garbageBytes -= segment.chargedBytes
             freedBytes += segment.heapBytes
             work.spend(segment.heapBytes / 16)
         }
@@ -131,12 +136,20 @@ public final class Indexer: DerivedState {
         let catalog = keyspace[IndexCatalog.self]
         let positions = keyspace.ranges.first?.positions ?? 0..<0
         if positions != range || catalog.ids != ids {
+            // A new index must not see the changes that preceded it.
+            distributeChanges()
             range = positions
             arrange(by: catalog.entries, seed: keyspace.order)
         }
         ids = catalog.ids
         keyspace.changedKeys = indexes.isEmpty ? nil : changes
         distributeChanges()
+    }
+
+    /// Lets the index with this id, which the current command has just added to the catalog, leave out the existing keys.
+    public func skipScan(of id: UInt64, in keyspace: borrowing Keyspace) {
+        follow(keyspace)
+        indexes.first { $0.id == id }?.skipScan()
     }
 
     private func arrange(by entries: [IndexCatalog.Entry], seed: SipHash) {
@@ -241,6 +254,7 @@ public final class Indexer: DerivedState {
         for index in indexes {
             let twin = Index(id: index.id, index.definition, seed: keyspace.order)
             twin.pending = index.pending
+            twin.hasSkippedKeys = index.hasSkippedKeys
             twin.setSegments(
                 index.segments.compactMap { $0.part(in: upper.range) }, covering: upper.range)
             index.setSegments(index.segments.compactMap { $0.part(in: range) }, covering: range)
@@ -263,6 +277,7 @@ public final class Indexer: DerivedState {
         for index in joined.indexes {
             let parts = parents.compactMap { $0.indexes.first { $0.id == index.id } }
             index.setSegments(parts.flatMap(\.segments), covering: joined.range)
+            index.hasSkippedKeys = parts.contains(where: \.hasSkippedKeys)
             for part in parts { index.pending.add(all: part.pending) }
         }
         return joined

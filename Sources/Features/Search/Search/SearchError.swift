@@ -3,16 +3,13 @@ public struct SearchError: Error, Equatable {
     /// The whole error reply.
     public let reply: String
 
+    /// For an error with its own code, or for one of Redis's that clients compare. Those have no code.
     public init(reply: String) { self.reply = reply }
     public init(_ message: String) { reply = "ERR " + message }
 
     /// For a feature of Redis that Skein lacks.
     public static func unsupported(_ feature: String) -> Self {
         Self("\(feature) is not supported")
-    }
-
-    public static func indexNotFound(_ name: [UInt8]) -> Self {
-        Self("Index not found: \(name.excerpt)")
     }
 
     public static let tooMuchWork = Self("The query is too complex")

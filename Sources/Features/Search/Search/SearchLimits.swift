@@ -32,7 +32,7 @@ public enum SearchLimits {
     /// The highest offset plus count of `LIMIT`, and the highest K of `KNN`.
     public static let rowsMax = 1_000_000
 
-    /// Documents in a `Segment`, including removed ones. A full segment is compacted or split.
+    /// Current documents in a `Segment`. A full segment is split.
     static let segmentDocumentsMax = 8192
     /// The same for its bytes. A query scans a segment of vectors in about a millisecond.
     static let segmentBytesMax = 4 << 20
@@ -42,6 +42,8 @@ public enum SearchLimits {
     static let allPendingBytesMax = 256 << 20
     /// The same for the keys that change at once, counted for each index that covers them.
     static let changesPerTurnMax = 250_000
+    /// The work beyond its budget after which a slice is moved to the queue of slow queries.
+    static let fastOverrun = 8 * Work.millisecond
     /// Bytes of the values that one slice of a query reads, after which it ends.
     static let sliceValueBytes = 256 << 10
 }

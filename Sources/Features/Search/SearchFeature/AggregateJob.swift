@@ -5,68 +5,122 @@ internal import NodeCore
 internal import RESP
 internal import Search
 
-/// `FT.AGGREGATE`. With a cursor, too, the whole result is computed first, so later writes do not affect it.
-final class AggregateJob: Job {
-    let entry: IndexCatalog.Entry?
-    private let invocation: Invocation
-    private let request: AggregateRequest
-    private let definition: IndexDefinition
-    private var pipeline: Pipeline
-    private var retrieval: Retrieval
-    private var isRetrieved = false
+/// An aggregation in progress. With `WITHCURSOR` it outlives its command, and each `FT.CURSOR READ` continues it.
+final class Cursor {
+    let id: Int64
+    let entry: IndexCatalog.Entry
+    let user: [UInt8]
+    let timeout: Int64
+    /// Nil if all rows are returned at once.
+    var options: AggregateRequest.CursorOptions?
+    var usedAt: Instant
+    /// The `Invocation.seed` of the command that may continue it.
+    var reader: UInt64
+    /// The `byteCount` that `Cursors` has counted.
+    var countedBytes = 0
+    fileprivate var pipeline: Pipeline
+    fileprivate var retrieval: Retrieval
+    fileprivate var isRetrieved = false
+    /// About the memory of the query and its compiled steps.
+    private let requestBytes: Int
 
-    init(_ invocation: Invocation, _ entry: IndexCatalog.Entry) throws(SearchError) {
+    init(_ invocation: Invocation, _ entry: IndexCatalog.Entry, now: Instant) throws(SearchError) {
+        let request = try AggregateRequest(invocation.arguments[2...])
+        // JavaScript clients keep the id in a double.
+        id = Int64(invocation.seed >> 12 | 1)
         self.entry = entry
-        self.invocation = invocation
-        definition = entry.definition
-        request = try AggregateRequest(invocation.arguments[2...])
+        (user, timeout, options) = (invocation.caller.name, request.timeout, request.cursor)
+        (usedAt, reader) = (now, invocation.seed)
         pipeline = try Pipeline(request, entry.definition, seed: invocation.seed)
         retrieval = try Retrieval(pipeline.selection, entry)
+        retrieval.isOrdered = pipeline.isStreaming
+        requestBytes = invocation.arguments.reduce(request.expressionBytes) { $0 + $1.count + 100 }
     }
 
-    var timeout: Int64 { request.timeout }
-    var byteCount: Int { retrieval.byteCount + pipeline.byteCount }
+    var byteCount: Int { requestBytes + retrieval.byteCount + pipeline.byteCount }
 
-    func take(_ slice: SliceReply) { retrieval.take(slice) }
-
-    func next(isRoundOver: Bool, _ context: borrowing NodeContext) throws(SearchError) -> JobStep {
+    /// Returns nil once the result is complete, or has more rows than the next reply takes.
+    fileprivate func advance(isRoundOver: Bool, _ context: borrowing NodeContext)
+        throws(SearchError) -> JobStep?
+    {
         if !isRetrieved {
             // Backpressure: the next slices are requested only when the last ones are used up.
             pipeline.add(retrieval.takeRows())
             guard try pipeline.run() else { return .yield }
-            if let step = try retrieval.next(
-                isRoundOver: isRoundOver, isCheapToLoad: context.isCheapToLoad)
-            {
-                return step
+            if !pipeline.isSatisfied {
+                if pipeline.result.count > options?.count ?? .max { return nil }
+                if let step = try retrieval.next(
+                    isRoundOver: isRoundOver, isCheapToLoad: context.isCheapToLoad)
+                {
+                    return step
+                }
             }
             isRetrieved = true
             pipeline.add(retrieval.takeRows())
             pipeline.endInput()
         }
-        guard try pipeline.run() else { return .yield }
-        var result = pipeline.result
-        guard result.byteCount <= context.queryBytesMax else { throw .tooLarge }
-        guard let options = request.cursor else {
-            return .reply { $0.results(from: &result, count: .max) }
-        }
-        let cursor = Cursor(
-            result, options, definition, user: invocation.caller.name, now: context.now.boot)
-        let service = invocation.service
-        // JavaScript clients keep the id in a double.
-        let id = Int64(invocation.seed >> 12 | 1)
-        if result.count > options.count {
-            try service.cursors.add(cursor, as: id, bytesMax: context.queryBytesMax)
-        }
-        return .reply { service.cursors.read(cursor, id: id, into: &$0) }
+        return try pipeline.run() ? nil : .yield
     }
 }
 
-extension ReplyWriter {
-    /// Writes at most `count` of the rows that are left.
-    mutating func results(from result: inout AggregateResult, count: Int) {
-        results(count: min(count, result.count), total: result.total, parts: 1) {
-            $0.label("extra_attributes")
-            result.writeNext(to: &$0)
+/// `FT.AGGREGATE` and `FT.CURSOR READ`.
+final class AggregateJob: Job {
+    private let cursor: Cursor
+    private let invocation: Invocation
+
+    init(_ invocation: Invocation, _ cursor: Cursor) {
+        self.invocation = invocation
+        self.cursor = cursor
+        cursor.reader = invocation.seed
+        cursor.retrieval.needsRound = invocation.command == .readCursor
+    }
+
+    var entry: IndexCatalog.Entry? { cursor.entry }
+    var timeout: Int64 { cursor.timeout }
+    var byteCount: Int { cursor.byteCount }
+
+    func take(_ slice: SliceReply) {
+        guard cursor.reader == invocation.seed else { return }
+        cursor.retrieval.take(slice)
+        invocation.service.cursors.measure(cursor)
+    }
+
+    func next(isRoundOver: Bool, _ context: borrowing NodeContext) throws(SearchError) -> JobStep {
+        let service = invocation.service
+        guard cursor.reader == invocation.seed else {
+            throw SearchError("Another client has read the cursor meanwhile")
+        }
+        if invocation.command == .readCursor, service.cursors[cursor.id] !== cursor {
+            throw .cursorNotFound
+        }
+        cursor.usedAt = context.now.boot
+        let count = cursor.options?.count ?? .max
+        do throws(SearchError) {
+            let step = try cursor.advance(isRoundOver: isRoundOver, context)
+            service.cursors.measure(cursor)
+            guard cursor.byteCount <= context.queryBytesMax else { throw .tooLarge }
+            if let step { return step }
+            if cursor.pipeline.result.count > count {
+                try service.cursors.keep(cursor, bytesMax: context.queryBytesMax)
+            }
+        } catch {
+            // A row may have been lost.
+            service.cursors.remove(cursor)
+            throw error
+        }
+        return .reply { [cursor] reply in
+            if cursor.options != nil { reply.array(2) }
+            reply.results(
+                count: min(count, cursor.pipeline.result.count),
+                total: cursor.pipeline.result.total, parts: 1
+            ) {
+                $0.label("extra_attributes")
+                cursor.pipeline.result.writeNext(to: &$0)
+            }
+            guard cursor.options != nil else { return }
+            let hasMore = cursor.pipeline.result.count > 0
+            reply.integer(hasMore ? cursor.id : 0)
+            if hasMore { service.cursors.measure(cursor) } else { service.cursors.remove(cursor) }
         }
     }
 }

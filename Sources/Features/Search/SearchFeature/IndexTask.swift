@@ -49,14 +49,29 @@ struct IndexTask: CommandTask {
     }
 
     var heldBytes: Int { job?.byteCount ?? 0 }
-    var isCancellable: Bool { [.search, .aggregate].contains(invocation.command) }
+    var isCancellable: Bool {
+        [.search, .aggregate, .readCursor, .tagValues].contains(invocation.command)
+    }
 
     mutating func discardStep() -> Bool {
         if inFlight == .update { lacking = [] }
         return true
     }
 
+    /// The id of the index that `FT.CREATE` names, if it has `SKIPINITIALSCAN`. A group leaves out the keys that it has when it
+    /// gets that index. So all groups must have it before the client learns that it exists, and writes more keys.
+    private var skippingIndex: UInt64? {
+        guard invocation.command == .create,
+            let entry = catalog?.entry(named: invocation.arguments[1])
+        else { return nil }
+        return entry.definition.skipsInitialScan ? entry.id : nil
+    }
+
     func finish(after error: String) -> TaskStep {
+        if hasChanged, (job as? Creation)?.definition.skipsInitialScan == true {
+            return .error(
+                "UNCERTAIN The index may lack the keys of some groups, drop it and try again")
+        }
         // The next query brings the remaining copies up to date.
         if hasChanged { return .reply { $0.ok() } }
         if !hasDeleted, inFlight == .slices, error.hasPrefix("CLUSTERDOWN") {
@@ -109,13 +124,21 @@ struct IndexTask: CommandTask {
         }
         needsFetch = false
         isCurrent = true
-        // Every job with an index has its name as the first argument.
-        if let entry = job?.entry, catalog?.entry(named: invocation.arguments[1])?.id != entry.id {
-            startOver()
+        if skippingIndex != nil { lacking = [] }
+        guard let entry = job?.entry else { return }
+        if invocation.command == .readCursor {
+            guard catalog?.entry(id: entry.id) == nil else { return }
+            throw SearchError("The index was dropped or altered while the cursor was idle")
         }
+        // Every other job with an index has its name as the first argument.
+        if catalog?.entry(named: invocation.arguments[1])?.id != entry.id { startOver() }
     }
 
     private mutating func take(updates replies: [ParsedReply]) {
+        if replies.contains(where: { $0.number == -1 }) {
+            needsFetch = true
+            return lacking = []
+        }
         let rest = zip(lacking ?? [], replies).compactMap { asked, reply in
             reply.number.flatMap { $0 > 0 ? (asked.group, UInt64?(UInt64($0))) : nil }
         }
@@ -251,7 +274,7 @@ struct IndexTask: CommandTask {
     {
         if job.timeout > 0, let startedAt, context.now.boot - startedAt > .milliseconds(job.timeout)
         {
-            throw SearchError("Timeout limit was reached")
+            throw SearchError(reply: "Timeout limit was reached")
         }
         guard job.byteCount <= context.queryBytesMax else { throw .tooLarge }
     }
@@ -277,9 +300,11 @@ struct IndexTask: CommandTask {
             return nil
         }
         inFlight = .update
+        let confirmed = skippingIndex
         return .ask(
             lacking.map {
-                let request = Indexes.adoption(of: catalog.update(carrying: $0.id))
+                let request = Indexes.adoption(
+                    of: catalog.update(carrying: $0.id ?? confirmed), confirming: confirmed)
                 return GroupCall(group: $0.group, database: 0, arguments: request, isWrite: true)
             })
     }

@@ -21,6 +21,9 @@ extension Indexes: NodeFeature {
         client("ft.info", arity: 2, .readonly, .info),
         client("ft.search", arity: -3, .readonly, .search),
         client("ft.aggregate", arity: -3, .readonly, .aggregate),
+        client("ft.tagvals", arity: 3, .readonly, .tagValues, .dangerous),
+        client("ft.explain", arity: -3, .readonly, .explain),
+        client("ft.explaincli", arity: -3, .readonly, .explainAsLines),
         .container("ft.cursor"),
         client("ft.cursor|read", arity: -4, .readonly, .readCursor),
         client("ft.cursor|del", arity: 4, .readonly, .deleteCursor),
@@ -31,7 +34,7 @@ extension Indexes: NodeFeature {
         group("skein.index|drop", arity: 4, .write, drop),
         group("skein.index|alias", arity: 5, .write, alias),
         // Not a change of keys, so a standby's queries may send it.
-        group("skein.index|adopt", arity: 3, [.write, .admin], adopt),
+        group("skein.index|adopt", arity: -3, [.write, .admin], adopt),
         CommandSpec(
             "skein.index|delete", arity: 4, [.write, .noscript, .noMulti], [.keyspace, .dangerous],
             keys: .one(.at(3, [.rm, .delete])), delete),
@@ -69,15 +72,18 @@ extension Indexes {
         ft.cursor|read index cursor [COUNT count]: Returns the next rows of an aggregation.
         ft.cursor|del index cursor: Discards the remaining rows of an aggregation.
         ft.dropindex index [DD]: Drops an index, and with DD deletes its documents.
+        ft.explain index query [argument]...: Shows how a query is parsed.
+        ft.explaincli index query [argument]...: Shows how a query is parsed, as an array of lines.
         ft.info index: Describes an index.
         ft.search index query [argument]...: Counts the documents that match a query, and returns a page of them.
+        ft.tagvals index field: Lists the distinct values of a TAG field.
         @cluster
         skein.query verb argument...: Only nodes send this.
         skein.index: Serves the nodes that execute FT.* commands.
         skein.index|put name id definition: Only nodes send this.
         skein.index|drop name id: Only nodes send this.
         skein.index|alias alias id target: Only nodes send this.
-        skein.index|adopt update: Only nodes send this.
+        skein.index|adopt update [skipping-id]: Only nodes send this.
         skein.index|delete id key: Deletes a key if the index with this id covers it.
         """
 }
@@ -86,4 +92,18 @@ extension Indexes {
 enum SearchCommand: UInt8 {
     case create, alter, drop, addAlias, updateAlias, deleteAlias
     case list, info, search, aggregate, readCursor, deleteCursor
+    case tagValues, explain, explainAsLines
+
+    /// Redis words this differently for each command, and clients compare the texts.
+    func error(forUnknownIndex name: [UInt8]) -> SearchError {
+        switch self {
+        case .drop, .tagValues: SearchError(reply: "Unknown Index name")
+        case .info, .alter: SearchError(reply: "Unknown index name")
+        case .addAlias, .updateAlias:
+            SearchError(reply: "Unknown index name (or name is an alias itself)")
+        default:
+            // The first word of an error counts as its code, so a client's name must not begin the reply.
+            SearchError("\(name.excerpt): no such index")
+        }
+    }
 }

@@ -13,7 +13,8 @@ internal import Store
 ///     SKEIN.INDEX PUT name id definition   -> 1, or 0 unless the name stands for this id now; 0 is the id of no index
 ///     SKEIN.INDEX DROP name id             -> the same
 ///     SKEIN.INDEX ALIAS alias id new-id    -> the same
-///     SKEIN.INDEX ADOPT update             -> an id whose definition the group's copy lacks, or 0
+///     SKEIN.INDEX ADOPT update             -> an id whose definition the group's copy lacks, or 0. With an id as a further
+///                                             argument, -1 if the update is outdated and the copy lacks that index
 ///     SKEIN.INDEX DELETE id key            -> 1 if the index still exists and covers the key, which is then deleted
 ///
 /// `SKEIN.QUERY` is a linearizable read that never goes through the log, since replicas differ in how far their indexes are.
@@ -48,8 +49,8 @@ public enum Indexes {
         words("SKEIN.INDEX", "ALIAS") + [alias] + words("\(old)", "\(new)")
     }
 
-    public static func adoption(of update: [UInt8]) -> [[UInt8]] {
-        words("SKEIN.INDEX", "ADOPT") + [update]
+    public static func adoption(of update: [UInt8], confirming id: UInt64?) -> [[UInt8]] {
+        words("SKEIN.INDEX", "ADOPT") + [update] + (id.map { words("\($0)") } ?? [])
     }
 
     public static func deletion(of key: [UInt8], in id: UInt64) -> [[UInt8]] {
@@ -99,7 +100,7 @@ public enum Indexes {
             slice, from: context.keyspace, clock: context.now, limit: context.reply.bytesLeft)
         switch served ?? .reply(SliceReply(.unknownIndex, next: slice.range.lowerBound)) {
         case .needsTime: context.pastDue = true
-        case .needsValues: break
+        case .needsValues, .needsSlowQueue: break
         case .reply(var reply):
             reply.catalogVersion = catalogVersion
             var bytes = ByteBuffer()
@@ -114,9 +115,27 @@ public enum Indexes {
         guard let definition = IndexDefinition.decoding(request[4]) else {
             return context.reply.error(ErrorText.syntax)
         }
+        let before = context.keyspace[IndexCatalog.self]
         change(&context, request) { (catalog, name, time) throws(SearchError) in
             try catalog.put(definition, named: name, time: time)
             return true
+        }
+        skipScans(since: before, &context)
+    }
+
+    /// Applies `SKIPINITIALSCAN` to the indexes that the current command has added to the catalog, so that all replicas leave
+    /// out the same keys. One that rebuilds an index later covers all keys, as Redis does after a restart.
+    ///
+    /// A group normally has the index before its creation is acknowledged. One that gets it much later, as after a recovery,
+    /// may have newer keys, and scans them all. An id is the log time of the creation.
+    private static func skipScans(since before: IndexCatalog, _ context: inout CommandContext) {
+        guard !context.keyspace.isSpeculating else { return }
+        for entry in context.keyspace[IndexCatalog.self].entries
+        where entry.definition.skipsInitialScan && before.entry(id: entry.id) == nil
+            && Int64(clamping: entry.id) > context.now - 60_000
+        {
+            (context.derivedStateIfNeeded() as? Indexer)?.skipScan(
+                of: entry.id, in: context.keyspace)
         }
     }
 
@@ -162,8 +181,13 @@ public enum Indexes {
     static func adopt(_ context: inout CommandContext, _ request: borrowing Request) {
         guard !context.hasPrimaryCatalog else { return context.reply.integer(0) }
         do {
+            let before = context.keyspace[IndexCatalog.self]
             let missing = try context.keyspace[IndexCatalog.self].adopt(request[2])
-            context.reply.integer(Int64(clamping: missing ?? 0))
+            skipScans(since: before, &context)
+            let isUnconfirmed =
+                request.count > 3
+                && context.keyspace[IndexCatalog.self].entry(id: id(request, at: 3)) == nil
+            context.reply.integer(isUnconfirmed ? -1 : Int64(clamping: missing ?? 0))
         } catch {
             context.reply.error(ErrorText.syntax)
         }
@@ -175,6 +199,13 @@ public enum Indexes {
             definition.covers(request[3]), let handle = context.peek(request[3]),
             context.keyspace.kind(of: handle) == definition.kind
         else { return context.reply.integer(0) }
+        // The document may have changed since it was found.
+        var work = Work(budget: 0)
+        if let filter = definition.filter,
+            !filter.isPortable || filter.admits(handle, in: context.keyspace, &work) != true
+        {
+            return context.reply.integer(0)
+        }
         context.keyspace.remove(handle)
         context.note(.generic, "del", request[3])
         context.reply.integer(1)

@@ -79,6 +79,7 @@ final class InfoJob: Job {
             ("key_type", .word(definition.isJSON ? "JSON" : "HASH")),
             ("prefixes", .list(definition.prefixes.map(Report.text))),
         ]
+        if let filter = definition.filter { options.append(("filter", .text(filter.text))) }
         if definition.language != .english {
             options.append(("default_language", .word(definition.language.rawValue)))
         }
@@ -92,14 +93,10 @@ final class InfoJob: Job {
             ("identifier", .text(attribute.identifier)), ("attribute", .text(attribute.name)),
             ("type", .word(attribute.typeName)),
         ]
-        var (isCaseSensitive, isStemmed) = (false, true)
         switch attribute.kind {
-        case .text(let weight, let stems):
-            fields.append(("WEIGHT", .fraction(weight)))
-            isStemmed = stems
-        case .tag(let separator, let keepsCase):
+        case .text(let weight, _): fields.append(("WEIGHT", .fraction(weight)))
+        case .tag(let separator, _):
             fields.append(("SEPARATOR", .text(separator.map { [$0] } ?? [])))
-            isCaseSensitive = keepsCase
         case .vector(let space):
             fields += [
                 ("algorithm", .word(space.algorithm)), ("data_type", .word(space.element.rawValue)),
@@ -113,8 +110,10 @@ final class InfoJob: Job {
         case .numeric, .geo: break
         }
         let flags = [
-            ("CASESENSITIVE", isCaseSensitive), ("SORTABLE", attribute.isSortable),
-            ("UNF", attribute.keepsCase), ("NOSTEM", !isStemmed), ("NOINDEX", !attribute.isIndexed),
+            ("CASESENSITIVE", attribute.isCaseSensitive), ("SORTABLE", attribute.isSortable),
+            ("UNF", attribute.keepsCase),
+            ("NOSTEM", attribute.typeName == "TEXT" && !attribute.isStemmed),
+            ("NOINDEX", !attribute.isIndexed),
             ("WITHSUFFIXTRIE", attribute.hasSuffixTrie), ("INDEXEMPTY", attribute.indexesEmpty),
             ("INDEXMISSING", attribute.indexesMissing),
         ]

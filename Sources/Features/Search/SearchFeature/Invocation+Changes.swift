@@ -12,15 +12,16 @@ extension Invocation {
             throw SearchError("The name exceeds \(SearchLimits.nameBytesMax) bytes")
         }
         switch command {
-        case .create: return SingleStep(.change(try creation(in: catalog, context)))
+        case .create: return try creation(in: catalog, context)
         case .alter:
             let entry = try index(named: name, in: catalog, context)
             var words = ArgumentReader(arguments[2...])
-            if words.take("SKIPINITIALSCAN") { throw .unsupported("SKIPINITIALSCAN") }
+            // The index is rebuilt in any case.
+            let fieldsStart = words.take("SKIPINITIALSCAN") ? 5 : 4
             guard words.take("SCHEMA"), words.take("ADD") else {
                 throw SearchError("ALTER must be followed by SCHEMA ADD")
             }
-            let definition = try entry.definition.adding(arguments[4...])
+            let definition = try entry.definition.adding(arguments[fieldsStart...])
             return SingleStep(
                 .change(Indexes.put(definition, named: entry.name, replacing: entry.id)))
         case .drop:
@@ -33,6 +34,11 @@ extension Invocation {
             if caller.isInTransaction {
                 throw SearchError("DD is not allowed inside a transaction")
             }
+            if entry.definition.filter?.isPortable == false {
+                throw .unsupported(
+                    "DD with a FILTER that has ^, exp, log, log2, lower, geodistance, timefmt or parsetime"
+                )
+            }
             try authorize(entry.definition, writes: true, context)
             return DeletionJob(entry)
         default: return SingleStep(.change(try aliasChange(in: catalog, context)))
@@ -40,15 +46,23 @@ extension Invocation {
     }
 
     private func creation(in catalog: IndexCatalog, _ context: borrowing NodeContext)
-        throws(SearchError) -> [[UInt8]]
+        throws(SearchError) -> any Job
     {
         guard caller.database == 0 else { throw SearchError("Cannot create index on db != 0") }
         guard catalog.entry(named: arguments[1]) == nil else {
-            throw SearchError("Index already exists")
+            throw SearchError(reply: "Index already exists")
         }
         let definition = try IndexDefinition(Array(arguments[2...]))
         try authorize(definition, context)
-        return Indexes.put(definition, named: arguments[1], replacing: 0)
+        if definition.filter != nil { try context.requireVersion7(for: "FILTER") }
+        if definition.skipsInitialScan {
+            try context.requireVersion7(for: "SKIPINITIALSCAN")
+            // It would run behind the transaction's later writes, and leave them out.
+            if caller.isInTransaction {
+                throw SearchError("SKIPINITIALSCAN is not allowed inside a transaction")
+            }
+        }
+        return Creation(definition, named: arguments[1])
     }
 
     private func aliasChange(in catalog: IndexCatalog, _ context: borrowing NodeContext)
@@ -56,13 +70,28 @@ extension Invocation {
     {
         let alias = arguments[1]
         let exists = catalog.isAlias(alias)
-        if command == .addAlias, exists { throw SearchError("Alias already exists") }
-        if command == .deleteAlias, !exists { throw SearchError("Alias does not exist") }
+        if command == .addAlias, exists { throw SearchError(reply: "Alias already exists") }
+        if command == .deleteAlias, !exists { throw SearchError(reply: "Alias does not exist") }
         let old = catalog.entry(named: alias)
         if let old { try authorize(old.definition, context) }
         let new =
             command == .deleteAlias ? nil : try index(named: arguments[2], in: catalog, context)
         return Indexes.alias(alias, from: old?.id ?? 0, to: new?.id ?? 0)
+    }
+}
+
+/// `FT.CREATE`
+final class Creation: Job {
+    let definition: IndexDefinition
+    private let name: [UInt8]
+
+    init(_ definition: IndexDefinition, named name: [UInt8]) {
+        self.definition = definition
+        self.name = name
+    }
+
+    func next(isRoundOver: Bool, _ context: borrowing NodeContext) -> JobStep {
+        .change(Indexes.put(definition, named: name, replacing: 0))
     }
 }
 

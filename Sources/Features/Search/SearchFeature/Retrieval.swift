@@ -1,4 +1,7 @@
+internal import Bytes
 internal import Search
+internal import Slots
+internal import Store
 
 /// Gets the rows of a selection from the groups, in up to three rounds:
 ///
@@ -20,7 +23,10 @@ struct Retrieval {
 
     private let index: UInt64
     private var selection: Selection
-    private let plan: Plan
+    /// From the `Plan`, which is too large for a cursor to keep.
+    private let plan: (bestCount: Int?, isDescending: Bool, needsStatistics: Bool)
+    /// Whether the rows are ranked by their distances, so that `SORTBY` uses `Row.sortKey`.
+    let isNearest: Bool
     private let offset: Int
     private var phase = Phase.start
     private var isContentRequired = false
@@ -35,18 +41,28 @@ struct Retrieval {
     /// Once it is done, the page in order. Without a count, the matches that have not been taken.
     private var rows: [Row] = []
     private var rowBytes = 0
+    /// Whether a selection without a count gets its matches in the order of their positions.
+    var isOrdered = false
+    /// Then, the first position whose matches have not arrived.
+    private var position: UInt64 = 0
+    /// The round that has brought them has ended with its command, and another must continue it.
+    var needsRound = false
 
     /// - Parameter offset: where the page begins. It ends at the selection's count.
     init(_ selection: Selection, _ entry: IndexCatalog.Entry, offset: Int = 0) throws(SearchError) {
         index = entry.id
         self.selection = selection
         self.offset = offset
-        plan = try Plan(selection, entry.definition)
+        let whole = try Plan(selection, entry.definition)
+        plan = (whole.bestCount, whole.isDescending, whole.needsStatistics)
+        isNearest = whole.nearestCount != nil
     }
 
     var byteCount: Int { rowBytes + (best?.byteCount ?? 0) + (resorted?.byteCount ?? 0) }
     private var isStreaming: Bool { plan.bestCount == nil }
     private var wantsContent: Bool { selection.loadsAll || !selection.loads.isEmpty }
+    /// A slice cannot pause while it loads its best rows, and highlighting them all could take too long.
+    private var mayLoadWhileRanking: Bool { selection.highlights.isEmpty }
 
     /// The rows that are final.
     mutating func takeRows() -> [Row] {
@@ -61,6 +77,7 @@ struct Retrieval {
         case .ranking:
             total &+= slice.total
             if isStreaming { rows += slice.rows }
+            position = slice.next
             for row in slice.rows { best?.insert(row) }
         case .fetching:
             for row in slice.rows {
@@ -78,6 +95,9 @@ struct Retrieval {
     ///
     /// - Parameter isCheapToLoad: there is one group, and all values are in memory.
     mutating func next(isRoundOver: Bool, isCheapToLoad: Bool) throws(SearchError) -> JobStep? {
+        if exchange(&needsRound, with: false), position < SlotRange.all.positions.upperBound {
+            return .begin(round(hasContent: wantsContent, from: position))
+        }
         guard isRoundOver else { return .proceed }
         switch phase {
         case .start where plan.needsStatistics:
@@ -85,7 +105,7 @@ struct Retrieval {
             return .begin(Round(.statistics, of: index, selection))
         case .start, .counting: return rank(isCheapToLoad: isCheapToLoad)
         case .ranking:
-            if plan.nearestCount != nil { total = best?.count ?? 0 }
+            if isNearest { total = best?.count ?? 0 }
             phase = .ordering
             fallthrough
         case .ordering: return order() ? fetch() : .yield
@@ -94,7 +114,8 @@ struct Retrieval {
             guard repetitions <= Self.repetitionsMax else {
                 throw SearchError(reply: "TRYAGAIN The rows of this page keep changing")
             }
-            isContentRequired = plan.bestCount ?? 0 <= max(Self.eagerRowsMax, 2 * rows.count)
+            isContentRequired =
+                mayLoadWhileRanking && plan.bestCount ?? 0 <= max(Self.eagerRowsMax, 2 * rows.count)
             if !isContentRequired {
                 selection.contentKeys += awaited.keys.sorted { $0.lexicographicallyPrecedes($1) }
             }
@@ -111,16 +132,25 @@ struct Retrieval {
         rows = []
         awaited = [:]
         best = plan.bestCount.map { BestRows(capacity: $0, isDescending: plan.isDescending) }
-        if plan.nearestCount != nil, selection.sortBy != nil {
+        if isNearest, selection.sortBy != nil {
             resorted = BestRows(
                 capacity: selection.count ?? .max, isDescending: selection.isDescending)
         }
-        let isEager = isCheapToLoad && offset == 0 && plan.bestCount ?? .max <= Self.eagerRowsMax
+        let isEager =
+            isCheapToLoad && mayLoadWhileRanking && offset == 0
+            && plan.bestCount ?? .max <= Self.eagerRowsMax
         let hasContent = wantsContent && (isStreaming || isContentRequired || isEager)
-        var round = Round(
-            hasContent ? .rowsWithContent : .rows, of: index, selection, isStreaming: isStreaming)
+        var round = round(hasContent: hasContent, from: 0)
         round.isContentOptional = isEager
         return .begin(round)
+    }
+
+    private func round(hasContent: Bool, from start: UInt64) -> Round {
+        var round = Round(
+            hasContent ? .rowsWithContent : .rows, of: index, selection, isStreaming: isStreaming,
+            from: start)
+        round.isOrdered = isOrdered && isStreaming
+        return round
     }
 
     /// Moves some rows to the page, from its end. Returns whether it is complete.

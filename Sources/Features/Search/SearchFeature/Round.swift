@@ -18,19 +18,24 @@ struct Round {
     private let index: UInt64
     private let selection: [UInt8]
     private let isStreaming: Bool
+    /// Whether the slices must be taken in the order of their positions. Those behind an unfinished range are then discarded.
+    var isOrdered = false
+    /// How many groups a streaming round asks at once.
+    private var width = Round.streamingGroupsMax
     /// If not empty, only these are wanted. Ascending.
     var positions: [UInt64] = []
     /// Only the first slices get content, which saves a round trip if they are the only ones.
     var isContentOptional = false
     /// Ascending.
-    private var remaining = [SlotRange.all.positions]
+    private var remaining: [Range<UInt64>]
     /// For each slice in flight, its place in `remaining`, and that of its reply.
     private var asked: [(range: Int, reply: Int)] = []
 
     init(
         _ kind: SliceRequest.Kind, of index: UInt64, _ selection: Selection?,
-        isStreaming: Bool = false
+        isStreaming: Bool = false, from start: UInt64 = 0
     ) {
+        remaining = [start..<SlotRange.all.positions.upperBound]
         self.kind = kind
         self.index = index
         self.selection = selection?.encoded ?? []
@@ -49,7 +54,7 @@ struct Round {
         asked = []
         for group in groups {
             let own = remaining.map { $0.clamped(to: group.slots.positions) }.filter(isWanted)
-            if let range = own.first, !isStreaming || asked.count < Self.streamingGroupsMax {
+            if let range = own.first, !isStreaming || asked.count < width {
                 calls += requests(for: range, isRemote: isRemote, upload: upload | 1).map {
                     GroupCall(group: GroupID(group.id), database: 0, arguments: $0)
                 }
@@ -94,6 +99,7 @@ struct Round {
                 (remaining[range].lowerBound...remaining[range].upperBound).contains(slice.next)
             else { throw SearchError("A group's reply cannot be read") }
             slices.append((slice, remaining[range].lowerBound == 0))
+            if isOrdered, slice.next < remaining[range].upperBound { break }
         }
         return slices
     }
@@ -101,6 +107,9 @@ struct Round {
     /// Takes what these slices have covered out of the remaining ranges.
     mutating func advance(past slices: [SliceReply]) {
         for ((range, _), slice) in zip(asked, slices) {
+            if isOrdered {
+                width = slice.next < remaining[range].upperBound ? 1 : Self.streamingGroupsMax
+            }
             remaining[range] = slice.next..<remaining[range].upperBound
         }
         remaining = remaining.filter(isWanted)

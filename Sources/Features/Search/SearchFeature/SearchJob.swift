@@ -9,9 +9,9 @@ final class SearchJob: Job {
     private let request: SearchRequest
     private var retrieval: Retrieval
 
-    init(_ arguments: ArraySlice<[UInt8]>, _ entry: IndexCatalog.Entry) throws(SearchError) {
+    init(_ request: SearchRequest, _ entry: IndexCatalog.Entry) throws(SearchError) {
         self.entry = entry
-        request = try SearchRequest(arguments, entry.definition)
+        self.request = request
         retrieval = try Retrieval(request.selection, entry, offset: request.offset)
     }
 
@@ -30,7 +30,8 @@ final class SearchJob: Job {
         // The reply repeats the names in each row.
         let nameBytes = request.names.reduce(0) { $0 + $1.count }
         guard bytes + rows.count * nameBytes <= context.queryBytesMax else { throw .tooLarge }
-        return .reply { [request] in request.write(rows, total: total, to: &$0) }
+        let sortKey: KeyPath<Row, Value> = retrieval.isNearest ? \.sortKey : \.rank
+        return .reply { [request] in request.write(rows, total: total, sortKey: sortKey, to: &$0) }
     }
 }
 
@@ -40,9 +41,12 @@ extension NodeContext {
 }
 
 extension SearchRequest {
-    fileprivate func write(_ rows: [Row], total: Int, to reply: inout ReplyWriter) {
+    fileprivate func write(
+        _ rows: [Row], total: Int, sortKey: KeyPath<Row, Value>, to reply: inout ReplyWriter
+    ) {
         let parts =
             1 + [selection.wantsScores, withPayloads, withSortKeys, hasContent].count { $0 }
+        let names: [[UInt8]?] = names
         var rest = rows[...]
         reply.results(count: rows.count, total: total, parts: parts) { reply in
             let row = rest.removeFirst()
@@ -58,7 +62,7 @@ extension SearchRequest {
             }
             if withSortKeys {
                 reply.label("sortkey")
-                writeSortKey(of: row, to: &reply)
+                writeSortKey(row[keyPath: sortKey], to: &reply)
             }
             if hasContent {
                 reply.label("extra_attributes")
@@ -67,8 +71,7 @@ extension SearchRequest {
         }
     }
 
-    private func writeSortKey(of row: Row, to reply: inout ReplyWriter) {
-        let key = row.sortKey.isNull ? row.rank : row.sortKey
+    private func writeSortKey(_ key: Value, to reply: inout ReplyWriter) {
         guard selection.sortBy != nil, let text = key.text else { return reply.null() }
         let marked = if case .text = key { "$".utf8 + text } else { "#".utf8 + text }
         reply.bulk(marked.span)

@@ -32,7 +32,13 @@ struct SearchRequest {
         }
         // As in Redis, distances and the sort field come before the document.
         names = selection.dialect == 1 ? [] : try Plan(selection, definition).distanceNames
-        if let name = selection.sortBy, !names.contains(name) { names.append(name) }
+        if let name = selection.sortBy, !names.contains(name) {
+            // Under its own name, the field of a hash replaces what the index has.
+            if definition.number(of: name).map({ definition.attributes[$0].identifier }) != name {
+                selection.implicitLoads = [names.count]
+            }
+            names.append(name)
+        }
         selection.loads = names
         selection.loadsAll = true
     }
@@ -63,7 +69,8 @@ struct SearchRequest {
             if !selection.isDescending { _ = words.take("ASC") }
         case "FILTER": try addFilter(option, count: 2, from: &words)
         case "GEOFILTER": try addFilter(option, count: 4, from: &words)
-        case "SUMMARIZE", "HIGHLIGHT", "EXPLAINSCORE", "EXPANDER", "PAYLOAD", "FORMAT":
+        case "HIGHLIGHT": selection.highlights.append(try Highlight(from: &words))
+        case "SUMMARIZE", "EXPLAINSCORE", "EXPANDER", "PAYLOAD", "FORMAT":
             throw .unsupported(option)
         default: throw ArgumentReader.unknown(word)
         }

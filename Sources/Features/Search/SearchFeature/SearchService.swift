@@ -1,5 +1,6 @@
 internal import Access
 internal import Bytes
+internal import Cluster
 internal import CommandTasks
 internal import Commands
 internal import NodeCore
@@ -108,7 +109,9 @@ struct Invocation {
     func index(named name: [UInt8], in catalog: IndexCatalog, _ context: borrowing NodeContext)
         throws(SearchError) -> IndexCatalog.Entry
     {
-        guard let entry = catalog.entry(named: name) else { throw .indexNotFound(name) }
+        guard let entry = catalog.entry(named: name) else {
+            throw command.error(forUnknownIndex: name)
+        }
         try authorize(entry.definition, context)
         return entry
     }
@@ -119,10 +122,32 @@ struct Invocation {
     {
         switch command {
         case .search:
-            return try SearchJob(
-                arguments[2...], try index(named: arguments[1], in: catalog, context))
+            let entry = try index(named: arguments[1], in: catalog, context)
+            let request = try SearchRequest(arguments[2...], entry.definition)
+            if !request.selection.highlights.isEmpty {
+                try context.requireVersion7(for: "HIGHLIGHT")
+            }
+            return try SearchJob(request, entry)
+        case .explain, .explainAsLines:
+            let definition = try index(named: arguments[1], in: catalog, context).definition
+            let lines =
+                try Plan(try SearchRequest(arguments[2...], definition).selection, definition)
+                .explanation + [""]
+            return SingleStep(
+                .reply { [command] reply in
+                    guard command == .explainAsLines else {
+                        return reply.bulk(lines.joined(separator: "\n"))
+                    }
+                    reply.array(lines.count)
+                    for line in lines { reply.bulk(line) }
+                })
+        case .tagValues:
+            try context.requireVersion7(for: "FT.TAGVALS")
+            return try TagValuesJob(
+                arguments[2], try index(named: arguments[1], in: catalog, context))
         case .aggregate:
-            return try AggregateJob(self, try index(named: arguments[1], in: catalog, context))
+            let entry = try index(named: arguments[1], in: catalog, context)
+            return AggregateJob(self, try Cursor(self, entry, now: context.now.boot))
         case .info:
             let entry = try index(named: arguments[1], in: catalog, context)
             return InfoJob(entry, aliases: catalog.aliases(of: entry.name), service)
@@ -134,12 +159,21 @@ struct Invocation {
             names.sort { $0.lexicographicallyPrecedes($1) }
             return SingleStep(
                 .reply { reply in
-                    reply.array(names.count)
+                    reply.set(names.count)
                     for name in names { reply.bulk(name.span) }
                 })
-        case .readCursor, .deleteCursor: return SingleStep(.reply(try useCursor(context)))
+        case .readCursor, .deleteCursor: return try cursorJob(context)
         case .create, .alter, .drop, .addAlias, .updateAlias, .deleteAlias:
             return try change(of: catalog, context)
         }
+    }
+}
+
+extension NodeContext {
+    /// Throws while some member might not understand a feature.
+    func requireVersion7(for feature: String) throws(SearchError) {
+        guard cluster.clusterVersion < 7 else { return }
+        throw SearchError(
+            "\(feature) is not supported until the cluster has been upgraded to version 7")
     }
 }

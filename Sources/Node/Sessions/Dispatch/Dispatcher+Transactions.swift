@@ -50,6 +50,10 @@ extension Dispatcher {
         if !Self.mayQueue(request, spec, version: session.resp) {
             return "ERR Command not allowed inside a transaction"
         }
+        if transaction.wouldReorder(spec) {
+            return
+                "ERR Command not allowed inside a transaction after a search command, which would run behind it"
+        }
         if router.dataGroups.count > 1 {
             switch spec.scope {
             // Each group has its own scripts and functions, which locks do not cover. SCRIPT LOAD needs no lock.

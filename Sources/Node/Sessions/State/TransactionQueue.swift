@@ -58,6 +58,19 @@ public final class TransactionQueue {
         }
     }
 
+    /// Whether a feature's command that the node executes is queued, and whether such a command only reads.
+    private var featureCommands = (any: false, reading: false)
+
+    /// Whether a command could change the outcome of a feature's earlier one, such as `FT.SEARCH`. Those run after all
+    /// commands on keys. One that writes, such as `FT.CREATE`, is affected only by a flush or a swap of databases.
+    func wouldReorder(_ spec: CommandSpec) -> Bool {
+        guard featureCommands.any, LoggedTransaction.runsOnReplicas(spec) else { return false }
+        if spec.script != nil { return !spec.flags.contains(.readonly) }
+        guard spec.flags.contains(.write) else { return false }
+        if case .everyGroup = spec.scope { return true }
+        return featureCommands.reading
+    }
+
     /// Adds a command. Returns false, and adds nothing, if the commands would exceed `bytesMax`
     /// bytes in total.
     func append(_ request: Request, _ spec: CommandSpec, bytesMax: Int) -> Bool {
@@ -75,6 +88,9 @@ public final class TransactionQueue {
             ownCommands[commands.count] = own
             heldBytes += own.arguments.heldBytes + Self.ownCommandBytes
             ownBytes += size
+        }
+        if case .node(.feature) = spec.scope {
+            featureCommands = (true, featureCommands.reading || !spec.flags.contains(.write))
         }
         byteCount += encoded.count
         commands.append(encoded.copyBytes())

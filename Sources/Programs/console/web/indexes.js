@@ -16,7 +16,7 @@ const listing = new Source(async () => {
   if (positions.at(-1) >= names.length) positions = [0];
   const end = positions.at(-1) + INDEXES_PER_PAGE, page = names.slice(positions.at(-1), end);
   const replies = page.length ? await run(page.map(name => ["FT.INFO", name])) : [];
-  const failed = replies.find(reply => reply.error && !/Index not found/.test(reply.error));
+  const failed = replies.find(reply => reply.error && !/Unknown index name/.test(reply.error));
   if (failed) throw new Error(failed.error);
   return {indexes: replies.filter(reply => !reply.error).map(fields), next: end < names.length ? end : null};
 });

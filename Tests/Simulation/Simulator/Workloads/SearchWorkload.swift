@@ -105,7 +105,7 @@ public final class SearchWorkload: Workload {
         switch (calls[token], outcome) {
         case (_, .unknown), (.creation, .rejected): break
         case (.creation, .reply(.simple("OK"))),
-            (.creation, .reply(.error("ERR Index already exists"))):
+            (.creation, .reply(.error("Index already exists"))):
             if token >= firstCounted { hasIndex = true }
         case (.write(let entry, let count), .rejected):
             for each in entry..<entry + count { journal.rejected(each) }
@@ -118,7 +118,7 @@ public final class SearchWorkload: Workload {
         case (.query(let range, let entry, _), .rejected):
             for each in entry..<entry + range.count { journal.rejected(each) }
         case (.query(let range, let entry, let mayLackIndex), .reply(.error(let text)))
-        where text.contains("Index not found") && (mayLackIndex || token < firstCounted):
+        where text.hasSuffix("no such index") && (mayLackIndex || token < firstCounted):
             for each in entry..<entry + range.count { journal.rejected(each) }
         case (.query(let range, let entry, _), .reply(.array(let items))):
             guard let found = documents(in: items, range) else { fallthrough }

@@ -62,7 +62,10 @@ extension JSONDocument {
         guard var path = parent, !name.isEmpty, path.count + name.count <= Self.recordedPathMax
         else { return nil }
         let name = name.copied
-        guard name.allSatisfy({ $0 >= 0x20 && !#""'\"#.utf8.contains($0) }) else { return nil }
+        // RedisJSON ignores the blanks at the beginning of a name, even in quotes.
+        guard name[0] != 0x20, name.allSatisfy({ $0 >= 0x20 && !#""'\"#.utf8.contains($0) }) else {
+            return nil
+        }
         path += #"[""#.utf8
         path += name
         return path + #""]"#.utf8

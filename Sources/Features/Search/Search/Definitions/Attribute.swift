@@ -89,10 +89,11 @@ public struct Attribute {
         return true
     }
 
-    /// Whether sorting compares its values as they are, and not in lower case.
-    var sortsVerbatim: Bool {
-        if case .tag(_, true) = kind { true } else { keepsCase }
-    }
+    public var isCaseSensitive: Bool { if case .tag(_, true) = kind { true } else { false } }
+    public var isStemmed: Bool { if case .text(_, true) = kind { true } else { false } }
+
+    /// Whether sorting compares its values as they are. As in Redis, only the SORTABLE fields of hashes are put in lower case.
+    var sortsVerbatim: Bool { !isSortable || keepsCase || isCaseSensitive || path != nil }
 }
 
 extension JSONPath {

@@ -5,7 +5,7 @@ public import Store
 /// What `FT.CREATE` and `FT.ALTER` have declared. Immutable.
 public final class IndexDefinition {
     /// The arguments of `FT.CREATE` behind the name, followed by the fields of each `FT.ALTER`. Only they are stored.
-    public let arguments: [[UInt8]]
+    public private(set) var arguments: [[UInt8]]
     public private(set) var isJSON = false
     /// Never empty; the empty prefix covers all keys.
     public private(set) var prefixes: [[UInt8]] = [[]]
@@ -15,6 +15,9 @@ public final class IndexDefinition {
     public private(set) var scoreField: [UInt8]?
     /// Nil for the default list.
     public private(set) var declaredStopwords: [[UInt8]]?
+    public private(set) var filter: IndexFilter?
+    /// `SKIPINITIALSCAN` concerns only the creation, so it is removed from `arguments`, from which copies of the index are made.
+    public private(set) var skipsInitialScan = false
     /// Options such as `NOHL`, which save memory in Redis and change nothing here.
     public private(set) var hints: [String] = []
     public private(set) var attributes: [Attribute] = []
@@ -29,19 +32,30 @@ public final class IndexDefinition {
             throw SearchError("The definition exceeds \(SearchLimits.definitionBytesMax) bytes")
         }
         var words = ArgumentReader(arguments[...])
-        while !words.take("SCHEMA") { try readOption(&words) }
+        var condition: [UInt8]?
+        while !words.take("SCHEMA") {
+            if words.take("FILTER") {
+                condition = try words.string(for: "FILTER")
+            } else if words.take("SKIPINITIALSCAN") {
+                skipsInitialScan = true
+                self.arguments.remove(at: self.arguments.count - words.count - 1)
+            } else {
+                try readOption(&words)
+            }
+        }
         if isJSON, let scoreField { scorePath = try JSONPath(ofSearch: scoreField) }
         guard !words.isAtEnd else { throw SearchError("Fields arguments are missing") }
         while !words.isAtEnd {
             let attribute = try Attribute(from: &words, isJSON: isJSON)
             guard numbers.updateValue(attributes.count, forKey: attribute.name) == nil else {
-                throw SearchError("Duplicate field in schema - \(attribute.name.excerpt)")
+                throw SearchError(reply: "Duplicate field in schema - \(attribute.name.excerpt)")
             }
             guard attributes.count < SearchLimits.attributesMax else {
                 throw SearchError("Schema is limited to \(SearchLimits.attributesMax) fields")
             }
             attributes.append(attribute)
         }
+        if let condition { filter = try IndexFilter(condition, self) }
     }
 
     private func readOption(_ words: inout ArgumentReader) throws(SearchError) {
@@ -67,8 +81,7 @@ public final class IndexDefinition {
             declaredStopwords = list
             stopwords = Set(list)
         case "MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS": hints.append(option)
-        case "FILTER", "LANGUAGE_FIELD", "PAYLOAD_FIELD", "TEMPORARY", "SKIPINITIALSCAN",
-            "INDEXALL":
+        case "LANGUAGE_FIELD", "PAYLOAD_FIELD", "TEMPORARY", "INDEXALL":
             throw .unsupported(option)
         default: throw ArgumentReader.unknown(word)
         }
@@ -104,7 +117,7 @@ public final class IndexDefinition {
     /// The form that the log and snapshots have.
     public var encoded: [UInt8] {
         var bytes = ByteBuffer()
-        bytes.append(strings: arguments)
+        bytes.append(strings: (skipsInitialScan ? [Array("SKIPINITIALSCAN".utf8)] : []) + arguments)
         return bytes.copyBytes()
     }
 

@@ -1,3 +1,4 @@
+internal import Bytes
 public import Store
 
 extension Indexer {
@@ -7,6 +8,8 @@ extension Indexer {
         case needsTime
         /// Cold values were requested. Ask again when they have been loaded.
         case needsValues
+        /// The slice takes too long for `QueryQueue.fast`. Ask again from the other queue.
+        case needsSlowQueue
     }
 
     /// Takes a part of a selection for `SliceRequest.Payload.uploaded`.
@@ -27,9 +30,46 @@ extension Indexer {
         guard let index = indexes.first(where: { $0.id == request.index }) else {
             return .reply(SliceReply(.unknownIndex, next: start))
         }
+        let encoded =
+            switch request.payload {
+            case .inline(let bytes): Optional(bytes)
+            case .uploaded(let id): uploads[id]
+            }
+        let hash = encoded.map { XXH3.hash($0.span) } ?? 0
+        let parsing = 50 * (encoded?.count ?? 0)
+        if queue != .fast || parsing < SearchLimits.fastOverrun && !slowSelections.contains(hash) {
+            var work = Work(
+                budget: Work.millisecond * request.effort,
+                overrun: queue == .fast ? SearchLimits.fastOverrun : Work.overrunMax)
+            defer { chargeQuery(20_000 + parsing + work.spent) }
+            do throws(SearchError) {
+                let served = try serve(
+                    request, encoded, from: index, keyspace, clock: clock, limit: limit, &work)
+                if queue == .slow, work.spent < SearchLimits.fastOverrun {
+                    slowSelections.remove(hash)
+                }
+                return served
+            } catch {
+                guard queue == .fast, error == .tooMuchWork else {
+                    if case .uploaded(let id) = request.payload { uploads.take(id) }
+                    throw error
+                }
+            }
+            if slowSelections.count >= 1024 { slowSelections = [] }
+            slowSelections.insert(hash)
+        }
+        isTooSlow = true
+        return .needsSlowQueue
+    }
+
+    /// - Parameter encoded: the selection; nil if its upload was lost.
+    private func serve(
+        _ request: SliceRequest, _ encoded: [UInt8]?, from index: Index,
+        _ keyspace: borrowing Keyspace,
+        clock: Int64, limit: Int, _ work: inout Work
+    ) throws(SearchError) -> Served {
+        let start = request.range.lowerBound
         activate(index)
-        var work = Work(budget: Work.millisecond * request.effort)
-        defer { chargeQuery(20_000 + work.spent) }
         // The writes of this turn come first.
         var catchingUp = Work(
             budget: index.isBuilding
@@ -43,14 +83,8 @@ extension Indexer {
         guard index.isReady || mayGrow else {
             throw SearchError(reply: "OOM A node has no memory for this index")
         }
-        let encoded =
-            switch request.payload {
-            case .inline(let bytes): Optional(bytes)
-            case .uploaded(let id): uploads[id]
-            }
         guard index.isReady, let encoded, let selection = try? Selection(decoding: encoded.span)
         else { return .reply(SliceReply(.notReady, next: start)) }
-        chargeQuery(50 * encoded.count)
         let plan = try Plan(selection, index.definition, seed: keyspace.order)
         var slice = Slice(
             request, RowLoader(plan: plan, limit: limit, mayAwaitValues: mayAwaitValues), keyspace)

@@ -23,9 +23,10 @@ struct Matcher {
         case .text(let leaf): return try text(leaf, among: candidates, &work)
         case .terms(let patterns):
             return Matches(set: try terms(patterns, among: candidates, &work))
-        case .range(let attribute, let low, let high):
+        case .range(let attribute, let range):
+            guard let range = range.closed else { return Matches() }
             return Matches(
-                set: try numbers(of: attribute, in: low...high, among: candidates, 4, &work) { _ in
+                set: try numbers(of: attribute, in: range, among: candidates, 4, &work) { _ in
                     true
                 })
         case .circle(let attribute, let center, let metres):
@@ -60,7 +61,7 @@ struct Matcher {
     }
 
     private func intersection(
-        _ clauses: [Clause], _ proximity: Proximity?, among candidates: DocumentSet,
+        _ clauses: [Clause], _ proximity: Proximity, among candidates: DocumentSet,
         _ work: inout Work
     ) throws(SearchError) -> Matches {
         var result = Matches(set: candidates)
@@ -70,7 +71,7 @@ struct Matcher {
             result.set = own.set
             try add(own, to: &result, &work, +)
         }
-        if let proximity {
+        if proximity.words.count > 1 {
             result.set = try proximity.filter(result.set, in: segment, leaves: plan.leaves, &work)
         }
         return result

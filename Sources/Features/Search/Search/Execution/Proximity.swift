@@ -1,10 +1,14 @@
 /// The condition that some words are near each other in one value of a document. A phrase has slop 0 and is in order.
-struct Proximity {
-    /// For each word, the leaves that may stand for it.
-    let words: [[Int]]
-    /// The most other words between the first and the last. Stopwords do not count.
-    let slop: Int
-    let isInOrder: Bool
+struct Proximity: Equatable {
+    /// The most other words between the first and the last; nil for any number. Stopwords do not count.
+    var slop: Int?
+    var isInOrder = false
+    /// Whether the clause has set it, and not the query's options.
+    var isOwn = false
+    /// For each word, the leaves that may stand for it. Empty if there is no condition: see `Clause.prepared`.
+    var words: [[Int]] = []
+
+    static let phrase = Proximity(slop: 0, isInOrder: true, isOwn: true)
 
     private typealias Use = (word: Int, leaf: Int)
 
@@ -65,7 +69,7 @@ struct Proximity {
                 latest[word] = isInOrder && word > 0 ? latest[word - 1] : at
             }
             let start = (isInOrder ? latest.last : latest.min()) ?? -1
-            if start > valueStart, at - start + 1 - words.count <= slop { return true }
+            if start > valueStart, at - start + 1 - words.count <= slop ?? .max { return true }
         }
         return false
     }

@@ -50,6 +50,7 @@ struct Slice {
         reply.next = range.upperBound
         let candidates = try candidates(in: segment, range, &work)
         guard request.kind != .statistics else { return try count(candidates, in: segment, &work) }
+        guard request.kind != .tags else { return try addTags(of: candidates, in: segment, &work) }
         let matcher = Matcher(plan: plan, segment: segment, computesScores: plan.needsScores)
         let matches = try matcher.evaluate(plan.root, among: candidates, &work)
         guard !matches.set.isEmpty else { return }
@@ -119,6 +120,29 @@ struct Slice {
             reply.statistics.matches[leaf] +=
                 try matcher.evaluate(.text(leaf), among: candidates, &work).set.count
         }
+    }
+
+    private mutating func addTags(
+        of candidates: DocumentSet, in segment: Segment, _ work: inout Work
+    ) throws(SearchError) {
+        guard case .stored(let field)? = plan.sources.first, let attribute = field.attribute else {
+            return
+        }
+        var visited = 0
+        let all = TermPattern(
+            .wildcard, Array("*".utf8), in: .tag(attribute: attribute.number), plan.seed)
+        try all.forEachMatch(in: segment.terms, &work) { term in
+            var isUsed = false
+            visited += segment.forEachPosting(of: term) {
+                isUsed = isUsed || candidates.contains(Int($0.document))
+            }
+            guard isUsed else { return }
+            let tag = segment.terms[term].extracting(droppingFirst: TermSpace.headerBytes).copied
+            reply.rows.append(Row(key: tag, position: 0, score: 0))
+            rowBytes += 32 + tag.count
+            visited += 20
+        }
+        work.spend(10 * visited)
     }
 
     /// `add` for each match of a KNN query. Nearly all are rejected by their distance alone, which is much cheaper.

@@ -14,6 +14,8 @@ public struct SliceRequest {
         case rowsWithContent
         /// The `IndexStatus`. It needs no selection.
         case status
+        /// The tags of the attribute that the selection loads, as the keys of rows. A tag may come more than once.
+        case tags
     }
 
     /// How the encoded `Selection` travels.
@@ -151,7 +153,7 @@ public struct IndexStatus {
 
     mutating func add(_ segment: Segment) {
         documents += segment.liveCount
-        failures += segment.failedCount
+        failures += segment.failedCount - segment.deferredCount
         terms += segment.terms.count
         postings += segment.postings.count
         bytes += segment.heapBytes

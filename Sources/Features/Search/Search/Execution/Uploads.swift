@@ -1,7 +1,7 @@
 /// Selections that arrive in parts, each right before the slice that uses it. If one is lost, the client's node sends it again.
 struct Uploads {
-    /// Beyond this, the oldest is dropped.
-    private static let countMax = 8
+    /// Beyond these, the oldest are dropped. The slices of slow queries wait for some time with theirs.
+    private static let countMax = 512, bytesMax = 32 << 20
 
     private var list: [(id: UInt64, bytes: [UInt8])] = []
 
@@ -13,7 +13,9 @@ struct Uploads {
         if offset == 0 { bytes = [] }
         guard offset == bytes.count, offset <= 4 * SearchLimits.queryBytesMax else { return }
         bytes += part
-        if list.count == Self.countMax { list.removeFirst() }
+        while list.count == Self.countMax || byteCount + bytes.count > Self.bytesMax {
+            list.removeFirst()
+        }
         list.append((id, bytes))
     }
 

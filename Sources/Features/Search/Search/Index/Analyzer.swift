@@ -33,7 +33,9 @@ struct Analyzer: ~Copyable {
         var next = try? reader.readInteger()
         for attribute in attributes.indices {
             number = attribute
-            if next != attribute, attributes[attribute].indexesMissing {
+            if next != attribute, attributes[attribute].indexesMissing,
+                !extract.valueless.contains(attribute)
+            {
                 TermSpace.missing(attribute: attribute).begin(&term)
                 post(to: &segment)
             }
@@ -101,7 +103,7 @@ struct Analyzer: ~Copyable {
         while start <= tags.count {
             var end = start
             while end < tags.count, tags[end] != separator { end += 1 }
-            let tag = tags.extracting(start..<end).trimmed
+            let tag = separator == nil ? tags : tags.extracting(start..<end).trimmed
             start = end + 1
             guard !tag.isEmpty || attributes[number].indexesEmpty else { continue }
             TermSpace.tag(attribute: number).begin(&term)

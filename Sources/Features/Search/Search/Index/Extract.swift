@@ -19,10 +19,17 @@ struct Extract: ~Copyable {
 
     private(set) var bytes = ByteBuffer()
     private(set) var score: Float = 1
+    /// The INDEXMISSING attributes whose paths match only null or an empty array. As in Redis, these are not missing.
+    private(set) var valueless: Set<Int> = []
     private var numbers: [Double] = []
 
     /// Equal for two versions of a document that are indexed alike.
-    var digest: UInt64 { XXH3.hash(bytes.readable) &+ UInt64(score.bitPattern) }
+    var digest: UInt64 {
+        valueless.reduce(XXH3.hash(bytes.readable) &+ UInt64(score.bitPattern)) {
+            var random = SeededGenerator(seed: UInt64($1))
+            return $0 &+ random.next()
+        }
+    }
 
     /// Replaces the contents with those of a key of the definition's type.
     mutating func read(
@@ -31,6 +38,7 @@ struct Extract: ~Copyable {
     ) throws(Failure) {
         bytes.removeAll(keepingCapacityUpTo: 64 << 10)
         score = Float(definition.score)
+        if !valueless.isEmpty { valueless = [] }
         work.spend(200 * definition.attributes.count)
         defer { work.spend(4 * bytes.count) }
         if definition.isJSON {
@@ -143,15 +151,20 @@ struct Extract: ~Copyable {
         let attributes = definition.attributes
         for number in attributes.indices {
             let kind = attributes[number].kind
-            var (isValid, skipped) = (true, 0)
+            var (isValid, skipped, hasMatch) = (true, 0, false)
+            let start = bytes.count
             let isComplete: Void? = try? attributes[number].path?.forEachMatch(
                 in: root, budget: &budget
             ) {
+                hasMatch = true
                 isValid = add(match: $0, kind, number, skipped: &skipped)
                 return isValid
             }
             guard isValid, isComplete != nil, (try? budget.spend(skipped)) != nil else {
                 throw failure(of: attributes[number])
+            }
+            if hasMatch, bytes.count == start, attributes[number].indexesMissing {
+                valueless.insert(number)
             }
         }
     }

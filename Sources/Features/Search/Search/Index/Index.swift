@@ -10,7 +10,7 @@ final class Index {
     let definition: IndexDefinition
     var segments: [Segment] = []
     var pending = PendingKeys()
-    /// The segments' sum.
+    /// The sum of the segments' `chargedBytes`.
     private(set) var segmentBytes = 0
     /// Some segment may be unscanned or shared.
     private(set) var isBuilding = false
@@ -22,6 +22,8 @@ final class Index {
     var changeCount = 0
     /// Nil while the `Indexer` lists it as active. Otherwise its `heapBytes`, which do not change meanwhile.
     var settledBytes: Int? = 0
+    /// Whether it was created with `SKIPINITIALSCAN`, and lacks the keys that have not changed since.
+    var hasSkippedKeys = false
     /// The latest document that could not be indexed.
     private(set) var lastFailure: (key: [UInt8], reason: String)?
     private var analyzer: Analyzer
@@ -58,8 +60,14 @@ final class Index {
             if !segment.range.isEmpty { segments.append(segment) }
             start = segment.range.upperBound
         }
-        segmentBytes = segments.reduce(0) { $0 + $1.heapBytes }
+        segmentBytes = segments.reduce(0) { $0 + $1.chargedBytes }
         isBuilding = true
+    }
+
+    /// Leaves out the existing keys, for `SKIPINITIALSCAN`.
+    func skipScan() {
+        for at in segments.indices { segments[at].unscanned = nil }
+        hasSkippedKeys = true
     }
 
     // MARK: Pending keys
@@ -95,16 +103,18 @@ final class Index {
         else { return true }
         if segments[at].isShared { rewrite(at..<at + 1, &work) }
         let old = segments[at].find(key.readable, position: position)
-        guard let handle = found, keyspace.kind(of: handle) == definition.kind,
-            !keyspace.isDead(handle)
-        else {
+        var outcome = Outcome.excluded
+        if let found, keyspace.kind(of: found) == definition.kind, !keyspace.isDead(found) {
+            guard mayGrow, keyspace.loadsWithoutBlocking(found) else { return false }
+            outcome = read(found, from: keyspace, &work)
+        }
+        guard let handle = found, outcome != .excluded else {
             if let old { change(at) { $0.remove(old) } }
             compactIfSparse(at, &work)
             return true
         }
-        guard mayGrow, keyspace.loadsWithoutBlocking(handle) else { return false }
-        let hasFailed = !read(handle, from: keyspace, &work)
-        let (digest, expiry) = (hasFailed ? 0 : extract.digest, keyspace.firstExpiry(of: handle))
+        let hasFailed = outcome != .extracted
+        let (digest, expiry) = (digest(after: outcome), keyspace.firstExpiry(of: handle))
         if let old, segments[at].documents[old].digest == digest,
             segments[at].failed.contains(old) == hasFailed
         {
@@ -128,13 +138,28 @@ final class Index {
         return true
     }
 
-    /// Fills `extract`. Returns false if the document cannot be indexed.
+    private enum Outcome {
+        case extracted, failed, excluded
+        /// The filter excludes it now, but may admit it when one of its fields expires.
+        case deferred
+    }
+
+    private func digest(after outcome: Outcome) -> UInt64 {
+        outcome == .extracted ? extract.digest : outcome == .deferred ? Segment.deferredDigest : 0
+    }
+
+    /// Fills `extract`, unless the index's filter excludes the document.
     private func read(_ handle: KeyHandle, from keyspace: borrowing Keyspace, _ work: inout Work)
-        -> Bool
+        -> Outcome
     {
-        var reason: String?
+        var (reason, isAdmitted): (String?, Bool?) = (nil, true)
         work.spend(keyspace.decodingBytes(of: handle))
         keyspace.withoutWarming(handle) { handle in
+            if let filter = definition.filter {
+                isAdmitted = filter.admits(handle, in: keyspace, &work)
+            }
+            if isAdmitted == nil { reason = "The document is too large for the index's FILTER" }
+            guard isAdmitted == true else { return }
             do throws(Extract.Failure) {
                 try extract.read(handle, in: keyspace, definition, &work)
             } catch {
@@ -142,26 +167,23 @@ final class Index {
             }
         }
         if let reason { lastFailure = (Array(key.copyBytes().prefix(1024)), reason) }
-        return reason == nil
+        guard isAdmitted == false else { return reason == nil ? .extracted : .failed }
+        return keyspace.firstFieldExpiry(of: handle) == nil ? .excluded : .deferred
     }
 
     private func change(_ at: Int, _ body: (inout Segment) -> Void) {
-        segmentBytes -= segments[at].heapBytes
+        segmentBytes -= segments[at].chargedBytes
         body(&segments[at])
         segments[at].measure()
-        segmentBytes += segments[at].heapBytes
+        segmentBytes += segments[at].chargedBytes
     }
 
     // MARK: Compaction
 
     private func makeSpace(_ at: Int, _ work: inout Work) {
-        guard segments[at].load >= 1, !segments[at].isSparse else {
+        guard segments[at].load >= 1, !segments[at].isSparse, let median = segments[at].median
+        else {
             return compactIfSparse(at, &work)
-        }
-        guard let median = segments[at].median else {
-            // One large document is copied only when the numbers of the removed ones are needed.
-            let isFull = segments[at].documents.count == SearchLimits.segmentDocumentsMax
-            return isFull ? rewrite(at..<at + 1, &work) : ()
         }
         let range = segments[at].range
         rewrite(at..<at + 1, into: [range.lowerBound..<median, median..<range.upperBound], &work)
@@ -187,12 +209,12 @@ final class Index {
             .lowerBound..<segments[old.upperBound - 1].range.upperBound
         let new = (ranges ?? [whole]).map { Segment(range: $0, copying: segments[old], definition) }
         for var segment in segments[old] {
-            segmentBytes -= segment.heapBytes
+            segmentBytes -= segment.chargedBytes
             // A shared one counts only a part of what was read.
             segment.measure()
             work.spend(2 * (segment.heapBytes - segment.vectorBytes))
         }
-        segmentBytes += new.reduce(0) { $0 + $1.heapBytes }
+        segmentBytes += new.reduce(0) { $0 + $1.chargedBytes }
         segments.replaceSubrange(old, with: new)
     }
 
@@ -257,7 +279,8 @@ final class Index {
     /// Compares every document with its key. Only if the index `isReady`.
     func checkInvariants(against keyspace: borrowing Keyspace) {
         invariant(
-            segmentBytes == segments.reduce(0) { $0 + $1.heapBytes }, "an index miscounts its bytes"
+            segmentBytes == segments.reduce(0) { $0 + $1.chargedBytes },
+            "an index miscounts its bytes"
         )
         invariant(
             zip(segments, segments.dropFirst()).allSatisfy {
@@ -273,16 +296,23 @@ final class Index {
             let position = keyspace.position(of: handle)
             let segment = segments[place(of: position)]
             guard let document = segment.find(name, position: position) else {
-                invariant(keyspace.isMortal(handle), "an index lacks a document")
+                let mayBeExcluded = definition.filter.map {
+                    keyspace.decodingBytes(of: handle) > 0
+                        || $0.admits(handle, in: keyspace, &work) == false
+                }
+                invariant(
+                    hasSkippedKeys || keyspace.isMortal(handle) || mayBeExcluded == true,
+                    "an index lacks a document")
                 return true
             }
             found += 1
             guard !keyspace.isMortal(handle), keyspace.decodingBytes(of: handle) == 0 else {
                 return true
             }
-            let isValid = (try? extract.read(handle, in: keyspace, definition, &work)) != nil
+            let outcome = read(handle, from: keyspace, &work)
             invariant(
-                segment.documents[document].digest == (isValid ? extract.digest : 0),
+                outcome != .excluded
+                    && segment.documents[document].digest == digest(after: outcome),
                 "an index has an old version of a document")
             return true
         }

@@ -38,12 +38,12 @@ public struct Place {
 
     /// Both coordinates as one integer that a `NumberColumn` orders by latitude.
     var packed: Double {
-        Self.step(latitude, of: 90) * Self.steps + Self.step(longitude, of: 180)
+        Self.step(latitude, of: Self.latitudeMax) * Self.steps + Self.step(longitude, of: 180)
     }
 
     init(packed: Double) {
         let row = (packed / Self.steps).rounded(.down)
-        latitude = (row + 0.5) / Self.steps * 180 - 90
+        latitude = ((row + 0.5) / Self.steps * 2 - 1) * Self.latitudeMax
         longitude = (packed - row * Self.steps + 0.5) / Self.steps * 360 - 180
     }
 
@@ -55,7 +55,8 @@ public struct Place {
     func band(within metres: Double) -> ClosedRange<Double> {
         let degrees = metres / Self.earthRadius * 180 / .pi
         let (south, north) = (
-            Self.step(latitude - degrees, of: 90), Self.step(latitude + degrees, of: 90)
+            Self.step(latitude - degrees, of: Self.latitudeMax),
+            Self.step(latitude + degrees, of: Self.latitudeMax)
         )
         return south * Self.steps...(north + 1) * Self.steps
     }

@@ -54,6 +54,8 @@ struct Segment {
     static let none = UInt32.max
     /// In `tokens`, marks the start of a value. The lower bits are its attribute.
     static let valueMark: UInt32 = 1 << 31
+    /// Marks a document that the index's filter excludes. It is kept only so that the expiry of its fields is noticed.
+    static let deferredDigest: UInt64 = 1
 
     var range: Range<UInt64>
     /// The keys from this position on have yet to be scanned. Nil if the segment is complete.
@@ -64,9 +66,9 @@ struct Segment {
     var documents: [Document] = []
     /// The current documents that queries can find.
     var live = DocumentSet()
-    /// The current documents that could not be indexed.
+    /// The current documents without values: they could not be indexed, or have `deferredDigest`.
     var failed = DocumentSet()
-    var (liveCount, failedCount) = (0, 0)
+    var (liveCount, failedCount, deferredCount) = (0, 0, 0)
     /// The sum of the lengths of the live documents.
     var wordCount = 0
     /// The sums of `Document.weight`.
@@ -87,6 +89,9 @@ struct Segment {
     var vectorBytes = 0
     /// As of the last `measure`.
     private(set) var heapBytes = 0
+    /// The part of `heapBytes` that counts towards `maxmemory`: about what a compaction would leave. Updates of a constant
+    /// amount of data must not cause evictions, and `isSparse` bounds the rest.
+    private(set) var chargedBytes = 0
 
     init(range: Range<UInt64>, isScanned: Bool) {
         self.range = range
@@ -95,16 +100,19 @@ struct Segment {
 
     var currentCount: Int { liveCount + failedCount }
 
-    /// How full it is: 1 at its limit.
+    /// How full its current documents make it: 1 at its limit.
     var load: Double {
         max(
-            Double(documents.count) / Double(SearchLimits.segmentDocumentsMax),
-            Double(heapBytes) / Double(SearchLimits.segmentBytesMax))
+            Double(currentCount) / Double(SearchLimits.segmentDocumentsMax),
+            Double(chargedBytes) / Double(SearchLimits.segmentBytesMax))
     }
 
     /// Whether compaction would free enough to be worth its time.
     var isSparse: Bool {
-        2 * removedWeight > currentWeight && (currentCount == 0 || load > 1 / 64)
+        // Beside one large document, many small ones can be removed until their numbers run out.
+        documents.count == 2 * SearchLimits.segmentDocumentsMax
+            || 8 * removedWeight > currentWeight
+                && (currentCount == 0 || heapBytes - chargedBytes > 2048)
     }
 
     mutating func measure() {
@@ -115,6 +123,8 @@ struct Segment {
             heapBytes += columns[at].numbers.heapBytes + columns[at].sortKeys.heapBytes
             heapBytes += columns[at].vectors.heapBytes
         }
+        let removedShare = Double(removedWeight) / Double(max(1, removedWeight + currentWeight))
+        chargedBytes = heapBytes - Int(Double(heapBytes - vectorBytes) * removedShare)
     }
 
     /// The segment narrowed to its positions within `bounds`; nil if there are none. It shares its arrays, and counts a part
@@ -125,8 +135,9 @@ struct Segment {
         part.range = range.clamped(to: bounds)
         if part.range != range { part.isShared = true }
         let width = Double(part.range.upperBound - part.range.lowerBound)
-        part.heapBytes = Int(
-            Double(heapBytes) * (width / Double(range.upperBound - range.lowerBound)))
+        let share = width / Double(range.upperBound - range.lowerBound)
+        part.heapBytes = Int(Double(heapBytes) * share)
+        part.chargedBytes = Int(Double(chargedBytes) * share)
         part.unscanned = unscanned.flatMap {
             $0 < part.range.upperBound ? max($0, part.range.lowerBound) : nil
         }
@@ -178,6 +189,7 @@ struct Segment {
         removedWeight += Int(documents[document].weight)
         guard live.contains(document) else {
             failed.remove(document)
+            if documents[document].digest == Self.deferredDigest { deferredCount -= 1 }
             return failedCount -= 1
         }
         live.remove(document)
@@ -205,7 +217,7 @@ struct Segment {
         hasFailed: Bool, attributes: Int
     ) -> Int {
         let document = documents.count
-        invariant(document < SearchLimits.segmentDocumentsMax, "a segment is overfull")
+        invariant(document < 2 * SearchLimits.segmentDocumentsMax, "a segment is overfull")
         let number = keys.intern(key, hash: position)
         if number == newest.count { newest.appendModestly(0) }
         newest[number] = UInt16(document)
@@ -218,6 +230,7 @@ struct Segment {
         if hasFailed {
             failed.insert(document)
             failedCount += 1
+            if digest == Self.deferredDigest { deferredCount += 1 }
         } else {
             live.insert(document)
             liveCount += 1

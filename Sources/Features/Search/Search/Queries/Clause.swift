@@ -9,39 +9,42 @@ indirect enum Clause {
     case text(Int)
     /// Tags, or the mark of a missing field: one of them must be there.
     case terms([TermPattern])
-    /// Both bounds are included.
-    case range(attribute: Int, low: Double, high: Double)
+    case range(attribute: Int, NumberRange)
     case circle(attribute: Int, center: Place, metres: Double)
     case near(VectorQuery, radius: Double)
-    /// Cheap clauses come first.
-    case and([Clause], Proximity?)
+    case and([Clause], Proximity)
     case or([Clause])
     case not(Clause)
     /// `~`: matches every document, and adds to the score of those that match the clause.
     case optional(Clause)
     case weighted(Clause, Double)
 
-    /// The conjunction of some clauses; nil for none.
-    ///
-    /// - Parameter slop: how many other words may lie between theirs; nil for any number.
-    static func conjunction(_ clauses: [Clause], slop: Int?, isInOrder: Bool) -> Clause? {
-        guard clauses.count > 1 else { return clauses.first }
-        let words = clauses.compactMap(\.leavesOfOneWord)
-        let proximity =
-            words.count > 1 && (slop != nil || isInOrder)
-            ? Proximity(words: words, slop: slop ?? .max, isInOrder: isInOrder) : nil
-        return .and(clauses.sorted { $0.cost < $1.cost }, proximity)
+    /// The clause as `Matcher` needs it: each conjunction begins with its cheap clauses, and its proximity has its words.
+    var prepared: Clause {
+        switch self {
+        case .and(let clauses, var proximity):
+            if proximity.slop != nil || proximity.isInOrder {
+                proximity.words = clauses.map(\.requiredLeaves).filter { !$0.isEmpty }
+            }
+            return .and(clauses.map(\.prepared).sorted { $0.cost < $1.cost }, proximity)
+        case .or(let clauses): return .or(clauses.map(\.prepared))
+        case .not(let clause): return .not(clause.prepared)
+        case .optional(let clause): return .optional(clause.prepared)
+        case .weighted(let clause, let weight): return .weighted(clause.prepared, weight)
+        default: return self
+        }
     }
 
-    /// If the clause stands for one word of a document, the leaves that it may match.
-    private var leavesOfOneWord: [Int]? {
+    /// Leaves of which every matching document has at least one; empty if a document can match without a word.
+    private var requiredLeaves: [Int] {
         switch self {
         case .text(let leaf): return [leaf]
-        case .weighted(let clause, _): return clause.leavesOfOneWord
+        case .weighted(let clause, _): return clause.requiredLeaves
+        case .and(let clauses, _): return clauses.flatMap(\.requiredLeaves)
         case .or(let clauses):
-            let leaves = clauses.compactMap(\.leavesOfOneWord)
-            return leaves.count == clauses.count ? leaves.flatMap { $0 } : nil
-        default: return nil
+            let leaves = clauses.map(\.requiredLeaves)
+            return leaves.contains([]) ? [] : leaves.flatMap { $0 }
+        default: return []
         }
     }
 
@@ -58,12 +61,28 @@ indirect enum Clause {
     }
 }
 
+/// The bounds of a numeric clause.
+struct NumberRange {
+    let low: Double
+    let high: Double
+    let excludes: (low: Bool, high: Bool)
+
+    /// Nil if no number is within the bounds.
+    var closed: ClosedRange<Double>? {
+        if excludes.low && low == .infinity || excludes.high && high == -.infinity { return nil }
+        let (first, last) = (excludes.low ? low.nextUp : low, excludes.high ? high.nextDown : high)
+        return first <= last ? first...last : nil
+    }
+}
+
 /// A word, a stem or a pattern in some TEXT fields. Each has its own part in a score.
 struct TextLeaf {
     /// Nil matches nothing.
     let pattern: TermPattern?
     /// By attribute; nil for all.
     let attributes: [Bool]?
+    /// Whether it comes from stemming the previous word.
+    let isExpansion: Bool
 
     @inline(__always)
     func includes(_ attribute: Int) -> Bool { attributes?[attribute] ?? true }

@@ -10,8 +10,7 @@ public struct Plan {
         case key
         case score
         case distance(VectorQuery)
-        /// A field of a hash, or else a path. `attribute` is its number if the schema has it.
-        case stored(field: [UInt8], path: JSONPath?, attribute: Int?)
+        case stored(StoredField)
     }
 
     public static let keyName = Array("__key".utf8)
@@ -19,10 +18,12 @@ public struct Plan {
 
     let selection: Selection
     let definition: IndexDefinition
-    let root: Clause
+    /// The query as it was written, and as it is executed.
+    let parsed: Clause, root: Clause
+    let seed: SipHash
     let leaves: [TextLeaf]
     let nearest: (query: VectorQuery, count: Int)?
-    private let distances: [(name: [UInt8], query: VectorQuery)]
+    let distances: [(name: [UInt8], query: VectorQuery)]
     /// One for each of the selection's loads.
     private(set) var sources: [Source] = []
     private(set) var sortSource: Source?
@@ -39,7 +40,9 @@ public struct Plan {
         var parser = try QueryParser(selection, definition, seed: seed)
         var clauses = [try parser.parse(selection.query, dialect: selection.dialect)]
         for filter in selection.filters { clauses.append(try parser.parse(filter, dialect: 2)) }
-        root = .conjunction(clauses, slop: nil, isInOrder: false) ?? .nothing
+        parsed = clauses.count > 1 ? .and(clauses, Proximity()) : clauses[0]
+        root = parsed.prepared
+        self.seed = seed
         leaves = parser.leaves
         nearest = parser.nearest
         distances = parser.distances
@@ -47,6 +50,10 @@ public struct Plan {
             throw SearchError("A query can load at most \(SearchLimits.loadsMax) fields")
         }
         for name in selection.loads { sources.append(try source(named: name)) }
+        for name in selection.highlights.flatMap(\.fields) where definition.number(of: name) == nil
+        {
+            throw SearchError("Property `\(name.excerpt)` is not in schema")
+        }
         guard let name = selection.sortBy else { return }
         guard definition.number(of: name) != nil || distanceNames.contains(name) else {
             throw SearchError("Property `\(name.excerpt)` not loaded nor in schema")
@@ -55,18 +62,15 @@ public struct Plan {
     }
 
     private func source(named name: [UInt8]) throws(SearchError) -> Source {
-        if let number = definition.number(of: name) {
-            let attribute = definition.attributes[number]
-            return .stored(field: attribute.identifier, path: attribute.path, attribute: number)
-        }
+        if let field = StoredField(attribute: name, of: definition) { return .stored(field) }
         if let distance = distances.first(where: { $0.name == name }) {
             return .distance(distance.query)
         }
         if name == Self.keyName { return .key }
         if name == Self.scoreName, selection.wantsScores { return .score }
-        guard definition.isJSON else { return .stored(field: name, path: nil, attribute: nil) }
+        guard definition.isJSON else { return .stored(StoredField(identifier: name)) }
         guard name.first == UInt8(ascii: "$") else { return .nothing }
-        return .stored(field: name, path: try JSONPath(ofSearch: name), attribute: nil)
+        return .stored(StoredField(identifier: name, path: try JSONPath(ofSearch: name)))
     }
 
     /// The names under which the query yields distances.

@@ -4,7 +4,10 @@ internal import Bytes
 extension QueryParser {
     mutating func field() throws(SearchError) -> Clause? {
         var numbers = [try attribute()]
-        while scanner.takeAdjacent("|") { numbers.append(try attribute()) }
+        while scanner.take("|") {
+            scanner.skipBlanks()
+            numbers.append(try attribute())
+        }
         let number = numbers.count == 1 ? numbers[0] : nil
         if dialect > 1, let clause = try comparison(number) { return clause }
         try scanner.expect(":")
@@ -16,21 +19,7 @@ extension QueryParser {
         }
         let outer = exchange(&scope, with: named)
         defer { scope = outer }
-        var clauses = [try unary()]
-        // In dialect 1, `@f:a|b` looks for both words in the field.
-        while dialect == 1, isAtAlternativeWord() { clauses.append(try unary()) }
-        let kept = clauses.compactMap { $0 }
-        return kept.count > 1 ? .or(kept) : kept.first
-    }
-
-    private mutating func isAtAlternativeWord() -> Bool {
-        let start = scanner.at
-        if scanner.take("|") {
-            scanner.skipBlanks()
-            if scanner.isAtWord || scanner.isAtQuote { return true }
-        }
-        scanner.at = start
-        return false
+        return try expression(above: precedences.field)
     }
 
     /// Reads a field's name. An unknown one is an error, except that in dialect 1 it is nil, and matches nothing.
@@ -39,7 +28,7 @@ extension QueryParser {
         let name = try scanner.name()
         let number = definition.number(of: name)
         guard number != nil || dialect == 1 else {
-            throw SearchError("Unknown field at offset \(start - 1) near \(name.excerpt)")
+            throw SearchError(reply: "Unknown field at offset \(start - 1) near \(name.excerpt)")
         }
         return number
     }
@@ -69,60 +58,53 @@ extension QueryParser {
     // MARK: Tags
 
     private mutating func tags(_ number: Int?) throws(SearchError) -> Clause {
-        var values: [(text: [UInt8], kind: TermPattern.Kind)] = []
+        let attribute =
+            try isUsable(number, as: "TAG") ? number.map { definition.attributes[$0] } : nil
+        var patterns: [TermPattern] = []
         repeat {
             tagCount += 1
             guard tagCount <= SearchLimits.tagsMax else {
                 throw SearchError("The query has more than \(SearchLimits.tagsMax) tags")
             }
-            values.append(try tag())
+            patterns.append(
+                try tag(
+                    in: .tag(attribute: number ?? 0), keepsCase: attribute?.isCaseSensitive ?? true)
+            )
+            scanner.skipSeparators()
         } while scanner.take("|")
         try scanner.expect("}")
-        guard try isUsable(number, as: "TAG"), let number,
-            case .tag(_, let isCaseSensitive) = definition.attributes[number].kind
-        else { return .nothing }
-        if !definition.attributes[number].indexesEmpty,
-            values.contains(where: { $0.text.isEmpty && $0.kind == .exact })
+        guard let attribute else { return .nothing }
+        if !attribute.indexesEmpty,
+            patterns.contains(where: { $0.kind == .exact && $0.text.isEmpty })
         {
             throw Self.emptyError
         }
-        return .terms(
-            values.map { text, kind in
-                TermPattern(
-                    kind, isCaseSensitive ? text : Tokenizer.lowercased(text),
-                    in: .tag(attribute: number), seed)
-            })
+        return .terms(patterns)
     }
 
-    private mutating func tag() throws(SearchError) -> (text: [UInt8], kind: TermPattern.Kind) {
-        let hasStarBefore = scanner.take("*")
-        if dialect > 1, scanner.isAt("w'") { throw .unsupported("Wildcard matching with w'...'") }
-        let text: [UInt8]
-        if dialect > 1, scanner.isAtQuote {
-            text = QueryScanner.unescaped(try scanner.quoted())
-        } else if let value = try scanner.parameter() {
-            text = value
-        } else {
-            text = try plainTag()
-        }
+    private mutating func tag(in space: TermSpace, keepsCase: Bool) throws(SearchError)
+        -> TermPattern
+    {
+        scanner.skipSeparators()
+        if scanner.isAtWildcard { return try wildcard(in: space, keepsCase: keepsCase) }
+        let hasStarBefore = scanner.takeAdjacent("*")
+        let text =
+            dialect > 1 && scanner.isAtQuote
+            ? QueryScanner.unescaped(try scanner.quoted()) : try plainTag()
         let kind = TermPattern.Kind(
             hasStarBefore: hasStarBefore, hasStarAfter: scanner.takeAdjacent("*"))
-        // Stored tags are trimmed too. A pattern's blanks may lie within one.
-        let whole = text
-        return (kind == .exact ? whole.span.trimmed.copied : whole, kind)
+        return TermPattern(kind, keepsCase ? text : Tokenizer.lowercased(text), in: space, seed)
     }
 
-    /// Up to `|`, `}` or `*`, without the blanks at the end unless they are escaped.
+    /// As in Redis, blanks and unescaped punctuation between the words of a tag stand for one space.
     private mutating func plainTag() throws(SearchError) -> [UInt8] {
-        let (start, text) = (scanner.at, scanner.text)
-        var end = start
-        while !scanner.isAtEnd, !scanner.isAt(anyOf: "|{}*") {
-            let isBlank = Tokenizer.isBlank(text[scanner.at])
-            scanner.at += Tokenizer.isEscape(at: scanner.at, in: text.span) ? 2 : 1
-            if !isBlank { end = scanner.at }
+        guard var text = try termOrParameter() else { throw scanner.syntaxError }
+        while !scanner.isAt("*") {
+            scanner.skipSeparators()
+            guard let word = try termOrParameter() else { break }
+            text += " ".utf8 + word
         }
-        guard end > start else { throw scanner.syntaxError }
-        return QueryScanner.unescaped(Array(text[start..<end]))
+        return text
     }
 
     // MARK: Numbers and places
@@ -134,35 +116,25 @@ extension QueryParser {
         let value = try scanner.number()
         switch sign {
         case "==": return try range(number, value, value)
-        case "!=":
-            return .or([
-                try range(number, -.infinity, Self.below(value)),
-                try range(number, Self.above(value), .infinity),
-            ])
-        case "<=": return try range(number, -.infinity, value)
-        case ">=": return try range(number, value, .infinity)
-        case "<": return try range(number, -.infinity, Self.below(value))
-        default: return try range(number, Self.above(value), .infinity)
+        case "!=": return .not(try range(number, value, value))
+        case "<", "<=": return try range(number, -.infinity, value, excluding: (false, sign == "<"))
+        default: return try range(number, value, .infinity, excluding: (sign == ">", false))
         }
     }
 
-    /// The bounds that exclude a value. NaN if nothing is beyond it.
-    private static func above(_ value: Double) -> Double {
-        value == .infinity ? .nan : value.nextUp
-    }
-    private static func below(_ value: Double) -> Double { -above(-value) }
-
-    private func range(_ number: Int?, _ low: Double, _ high: Double) throws(SearchError) -> Clause
-    {
-        guard try isUsable(number, as: "NUMERIC"), let number, low <= high else { return .nothing }
-        return .range(attribute: number, low: low, high: high)
+    private func range(
+        _ number: Int?, _ low: Double, _ high: Double,
+        excluding: (low: Bool, high: Bool) = (false, false)
+    ) throws(SearchError) -> Clause {
+        guard try isUsable(number, as: "NUMERIC"), let number else { return .nothing }
+        return .range(attribute: number, NumberRange(low: low, high: high, excludes: excluding))
     }
 
     private mutating func brackets(_ number: Int?) throws(SearchError) -> Clause {
         scanner.skipBlanks()
         let start = scanner.at
         if dialect > 1, scanner.isAtWord {
-            switch scanner.word().keyword {
+            switch scanner.term().keyword {
             case "VECTOR_RANGE": return try vectorRange(number)
             case "WITHIN", "CONTAINS", "INTERSECTS", "DISJOINT": throw .unsupported("GEOSHAPE")
             default: scanner.at = start
@@ -177,9 +149,7 @@ extension QueryParser {
         guard scanner.take("]") else {
             return try circle(number, longitude: first, latitude: second)
         }
-        return try range(
-            number, excludesFirst ? Self.above(first) : first,
-            excludesSecond ? Self.below(second) : second)
+        return try range(number, first, second, excluding: (excludesFirst, excludesSecond))
     }
 
     private mutating func circle(_ number: Int?, longitude: Double, latitude: Double)
@@ -303,6 +273,7 @@ extension QueryParser {
             case ("WEIGHT", _): weight = try argument.number(for: "$weight", in: 0...1e6)
             case ("SLOP", _): slop = try argument.integer(for: "$slop")
             case ("INORDER", _): isInOrder = value.keyword == "TRUE"
+            case ("PHONETIC", _) where value.keyword == "FALSE": break
             case ("YIELD_DISTANCE_AS", .near(let query, _)?): try yield(query, as: value)
             case (_, .near?) where Self.tuning.contains(name): break
             default: throw .unsupported("The attribute $\(name.lowercased())")
@@ -310,8 +281,11 @@ extension QueryParser {
         }
         var clause = clause
         if slop != nil || isInOrder != nil, case .and(let clauses, _)? = clause {
-            clause = .conjunction(
-                clauses, slop: slop ?? selection.slop, isInOrder: isInOrder ?? selection.isInOrder)
+            clause = .and(
+                clauses,
+                Proximity(
+                    slop: slop ?? selection.slop, isInOrder: isInOrder ?? selection.isInOrder,
+                    isOwn: true))
         }
         guard let weight else { return clause }
         return clause.map { .weighted($0, weight) }

@@ -22,7 +22,7 @@ public struct QueryScanner {
         let near = Array(text[min(at, text.count)...].prefix(20))
         let hint =
             parameters == nil && text.contains { "$=".utf8.contains($0) } ? "; try DIALECT 2" : ""
-        return SearchError("Syntax error at offset \(at) near \(near.excerpt)\(hint)")
+        return SearchError(reply: "Syntax error at offset \(at) near \(near.excerpt)\(hint)")
     }
 
     /// Whether the next byte is one of these.
@@ -55,15 +55,61 @@ public struct QueryScanner {
 
     /// Skips blanks, and the punctuation that means nothing between words.
     mutating func skipSeparators() {
-        while !isAtEnd, !isAtWord, !isAt(anyOf: "()|-~@\"{}[]:;$%*"), !isAt("=>"), !isAtQuote {
+        while !isAtEnd, !isAtWord, !isAt(anyOf: "()|-~@\"{}[]:;$%*"), !isAt("=>"), !isAtQuote,
+            numberEnd == nil
+        {
             at += 1
         }
     }
 
-    /// Whether a quoted text begins here. An apostrophe within or behind a word begins none.
+    /// Whether a quoted text begins here. Single quotes need dialect 2, and an apostrophe within or behind a word is none.
     var isAtQuote: Bool {
-        guard isAt("'") else { return isAt("\"") }
+        guard parameters != nil, isAt("'") else { return isAt("\"") }
         return (at == 0 || !Tokenizer.isPartOfWord(text[at - 1])) && closingQuote != nil
+    }
+
+    var isAtWildcard: Bool { parameters != nil && isAt("w'") }
+
+    /// The end of the number that begins here; nil if none does, or if a longer word does.
+    ///
+    /// As in Redis, a number is one word with its sign and its fraction, although documents are divided at both.
+    var numberEnd: Int? {
+        var rest = self
+        func digits() -> Bool {
+            let start = rest.at
+            while rest.isAt(anyOf: "0123456789") { rest.at += 1 }
+            return rest.at > start
+        }
+        let signs = parameters == nil ? "-" : "-+"
+        if rest.isAt(anyOf: signs) { rest.at += 1 }
+        guard digits() else { return nil }
+        var end = rest.at
+        if rest.takeAdjacent("."), digits() { end = rest.at }
+        rest.at = end
+        if rest.takeAdjacent("e") || rest.takeAdjacent("E") {
+            if rest.isAt(anyOf: signs) { rest.at += 1 }
+            if digits() { end = rest.at }
+        }
+        return end >= wordEnd ? end : nil
+    }
+
+    private var wordEnd: Int {
+        var end = at
+        Tokenizer.skipWord(in: text.span, &end)
+        return end
+    }
+
+    /// Whether a word or a number begins here.
+    var isAtTerm: Bool { isAtWord || numberEnd != nil }
+
+    /// Whether the word or number that begins here is followed by `*`.
+    var isAtPrefix: Bool { text[(numberEnd ?? wordEnd)...].first == UInt8(ascii: "*") }
+
+    /// A word or a number, in its own case and without escapes.
+    mutating func term() -> [UInt8] {
+        let start = at
+        at = numberEnd ?? wordEnd
+        return Self.unescaped(Array(text[start..<at]))
     }
 
     private var closingQuote: Int? {
@@ -79,14 +125,6 @@ public struct QueryScanner {
         guard let end = closingQuote else { throw syntaxError }
         defer { at = end + 1 }
         return Array(text[at + 1..<end])
-    }
-
-    /// A word in lower case.
-    mutating func word() -> [UInt8] {
-        var word = ByteBuffer()
-        let text = text
-        Tokenizer.appendWord(in: text.span, &at, to: &word)
-        return word.copyBytes()
     }
 
     /// The name of a field or parameter: a word, in its own case.

@@ -31,8 +31,13 @@ public struct Selection {
     public var loadsAll = false
     /// The rows that get their content even if the request asks for none.
     public var contentKeys: [[UInt8]] = []
-    /// Whether numbers are loaded as numbers, and not as text.
+    /// The positions in `loads` that a step or `SORTBY` has caused, and not `LOAD` or `RETURN`.
+    public var implicitLoads: Set<Int> = []
+    public var highlights: [Highlight] = []
+    /// For an aggregation. Only groups of cluster version 6 look at it.
     public var isTyped = false
+    /// Whether a node of cluster version 6 has sent it, which knows neither `Value.null` nor `Value.matches`.
+    private(set) var isFromVersion6 = false
     /// Those of the whole index, if the plan `needsStatistics`.
     public var statistics = Statistics()
 
@@ -101,6 +106,10 @@ public struct Selection {
             bytes.append(string: Array(name.utf8))
         }
         statistics.encode(into: &bytes)
+        for number in [implicitLoads.count] + implicitLoads.sorted() + [highlights.count] {
+            bytes.append(integer: number)
+        }
+        for highlight in highlights { bytes.append(strings: highlight.encoded) }
         return bytes.copyBytes()
     }
 
@@ -127,6 +136,12 @@ public struct Selection {
         language = Language(rawValue: try reader.readLengthPrefixed().text)
         scorer = Scorer(rawValue: try reader.readLengthPrefixed().text) ?? .bm25Standard
         statistics = try Statistics(from: &reader)
+        isFromVersion6 = reader.remaining == 0
+        guard !isFromVersion6 else { return }
+        for _ in 0..<(try reader.readCount()) { implicitLoads.insert(try reader.readInteger()) }
+        for _ in 0..<(try reader.readCount()) {
+            highlights.append(try Highlight(decoding: try reader.readStrings()))
+        }
     }
 
     private static func readOptional(_ reader: inout ByteReader) throws(DecodeError) -> Int? {

@@ -16,9 +16,11 @@ public struct Row {
             self.fields = fields
         }
 
-        /// Writes a map of the values that are not missing, and then of the fields that have other names.
-        public func write(naming names: [[UInt8]], to reply: inout ReplyWriter) {
-            let own = zip(names, values).filter { !$1.isNull }
+        /// Writes a map of the values that have a name and are not missing, and then of the fields that have other names.
+        public func write(naming names: [[UInt8]?], to reply: inout ReplyWriter) {
+            let own = zip(names, values).compactMap { name, value in
+                value.isMissing ? nil : name.map { ($0, value) }
+            }
             let taken = fields.isEmpty ? [] : Set(own.map(\.0))
             let others = stride(from: 0, to: fields.count - 1, by: 2).filter {
                 !taken.contains(fields[$0])
@@ -34,14 +36,15 @@ public struct Row {
         }
     }
 
+    /// In a reply of the kind `tags`, a tag instead.
     public let key: [UInt8]
     public let position: UInt64
     /// 0 unless the plan needs scores.
     public let score: Double
     /// The value by which the best rows are chosen: the distance of KNN, else the sort key, else the score.
-    public var rank = Value.null
+    public var rank = Value.missing
     /// Only for KNN with `SORTBY`, which orders the nearest rows.
-    public var sortKey = Value.null
+    public var sortKey = Value.missing
     /// Nil if it was not requested.
     public var content: Content?
 

@@ -89,12 +89,16 @@ public enum Tokenizer {
 
 extension Span<UInt8> {
     /// Whether `part` occurs in the bytes. O(count).
-    public func contains(bytes part: Span<UInt8>) -> Bool {
-        unsafe withUnsafeBufferPointer { text in
+    func contains(bytes part: Span<UInt8>) -> Bool { firstOffset(of: part) != nil }
+
+    /// Where `part` first occurs. O(count).
+    func firstOffset(of part: Span<UInt8>) -> Int? {
+        let offset = unsafe withUnsafeBufferPointer { text in
             unsafe part.withUnsafeBufferPointer {
-                unsafe skein_contains(text.baseAddress, text.count, $0.baseAddress, $0.count) != 0
+                unsafe skein_find(text.baseAddress, text.count, $0.baseAddress, $0.count)
             }
         }
+        return offset < 0 ? nil : offset
     }
 
     /// The bytes without the blanks at both ends.

@@ -1,14 +1,15 @@
-internal import Search
-
 /// Parses an expression by precedence climbing.
-struct ExpressionParser {
+public struct ExpressionParser {
     /// Operands and operators in one expression. This also bounds the recursion that evaluates it.
     private static let sizeMax = 512
 
     private var scanner: QueryScanner
     private var size = 0
 
-    static func parse(_ text: [UInt8], parameters: [[UInt8]: [UInt8]], _ columns: inout Columns)
+    /// - Parameter columns: resolves the properties that the expression names.
+    public static func parse(
+        _ text: [UInt8], parameters: [[UInt8]: [UInt8]], _ columns: inout Columns
+    )
         throws(SearchError) -> Expression
     {
         var parser = ExpressionParser(scanner: QueryScanner(text, parameters: parameters))
@@ -43,7 +44,10 @@ struct ExpressionParser {
             try scanner.expect(")")
             return inner
         }
-        if scanner.take("!") { return .not(try operand(&columns)) }
+        // As in Redis, `!a < b` negates the comparison.
+        if scanner.take("!") {
+            return .not(try expression(above: Expression.Operator.and.precedence, &columns))
+        }
         if scanner.take("-") {
             return .binary(.minus, .constant(.number(0)), try operand(&columns))
         }
