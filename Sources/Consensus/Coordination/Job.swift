@@ -41,6 +41,8 @@ final class Job {
     let version: RESPVersion
     let database: Int
     let scriptSlots: SlotRange
+    /// See `LoggedCommand.Flags.readOnlyScripts`.
+    private(set) var hasReadOnlyScripts = false
     /// See `CommandContext.importID`. Steps carry it, so an importer's job shares none with others.
     private(set) var importID: UInt32 = 0
     /// The jobs that a batch stands for: see `Coordinator+Batches`.
@@ -101,6 +103,7 @@ final class Job {
             kind.isOnce
             ? OnceRequest(whole, isTransaction: kind.isTransaction, database: database) : nil
         importID = flags.importID
+        hasReadOnlyScripts = flags.contains(.readOnlyScripts)
         let request = whole.dropFirst(kind.isOnce ? CommandTable.onceCommandStart : 0)
         guard isTransaction else {
             commands = [Command(request, database: database, version: version)]

@@ -7,6 +7,10 @@ public import Slots
 public struct ScriptCall {
     /// EVAL_RO, EVALSHA_RO and FCALL_RO.
     public var isReadOnly = false
+    /// The cluster is a standby or is importing data, so write commands fail with `readOnlyError`.
+    public var isClusterReadOnly = false
+    static let readOnlyError =
+        "READONLY You can't write while the cluster is a standby or is importing data."
     /// The client's protocol.
     public var version = RESPVersion.two
     /// The client's database.

@@ -266,6 +266,9 @@ struct ScriptCommands: ~Copyable {
         if spec.flags.contains(.noscript) { return "This Redis command is not allowed from script" }
         if !spec.flags.isDisjoint(with: [.write, .mayReplicate]) {
             if !mayWrite { return "Write commands are not allowed from read-only scripts." }
+            if call.isClusterReadOnly, spec.flags.contains(.write) {
+                return "-" + ScriptCall.readOnlyError
+            }
             if let error = call.growthError, !hasWritten, spec.flags.contains(.denyoom) {
                 return "-" + error
             }

@@ -383,6 +383,7 @@ public struct ScriptMachine: ~Copyable {
             throw ScriptProblem(
                 text: "ERR Can not execute a script with write flag using *_ro command.")
         }
+        if call.isClusterReadOnly { throw ScriptProblem(text: ScriptCall.readOnlyError) }
         if call.growthError != nil, !flags.contains(.allowOOM) {
             throw ScriptProblem(
                 text:

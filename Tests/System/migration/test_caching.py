@@ -127,6 +127,24 @@ def invalidated(client, *keys):
     client.pushes.clear()
 
 
+def test_noloop_ignores_own_scripts(site):
+    """On the leader and on followers, and with a user whose number travels with the script."""
+    skein = site.skein(3, "tracking-max-staleness 60000")
+    writer, script = site.client(skein.base), "return redis.call('INCR', KEYS[1])"
+    assert writer("ACL SETUSER limited on nopass ~k* +@all") == "OK"
+    for port in skein.ports:
+        site.client(port, resp=3)("CLIENT TRACKING ON")
+    time.sleep(1)
+    for port, user, mode in zip(skein.ports * 2, ["default", "limited"] * 3, [[]] * 3 + [["BCAST"]] * 3):
+        reader, other = site.client(port, resp=3), site.client(port, resp=3)
+        reader.many([["AUTH", user, "any"], ["CLIENT", "TRACKING", "ON", "NOLOOP", *mode], ["MGET", "k1", "k2", "k3"]])
+        other.many([["CLIENT", "TRACKING", "ON", "NOLOOP"], ["MGET", "k1", "k2"]])
+        reader.many([["EVAL", script, 1, "k1"], ["MULTI"], ["EVAL", script, 1, "k2"], ["EXEC"]])
+        invalidated(other, b"k1", b"k2")
+        other("EVAL", script, 1, "k3")
+        invalidated(reader, b"k3")
+
+
 def test_tracking(site):
     """Through a node that holds only some of the groups."""
     skein = site.skein(3, "initial-groups 4", "replication-factor 1", "tracking-max-staleness 60000")

@@ -7,7 +7,7 @@ import time
 
 from ..harness import TOOL, nodes, run, wait
 from ..harness.keys import KINDS, Load, build, contents, edits, export_line, fill, frozen, wait_until_equal, wait_until_sent
-from ..harness.marks import slow, with_references
+from ..harness.marks import slow, variants, with_references
 from ..harness.resp import Client, Error, encoded
 
 
@@ -373,3 +373,39 @@ def test_replica_of_a_revoked_user(site):
         wait_until_sent(ours)
         ours("ACL", "SETUSER", "copier", rule)
         wait(lambda: export_line(ours)["state"] == "none", "the export has ended", seconds=5)
+
+
+@with_references("redis8")
+def test_online_replica_has_the_newest_library(site, reference):
+    replica, skein = site.redis(reference), site.skein(1)
+    theirs, ours = site.client(replica.port), site.client(skein.base)
+    assert theirs("REPLICAOF", "127.0.0.1", skein.base) == "OK"
+    for version in range(6):
+        assert ours("FUNCTION", "LOAD", "REPLACE", "#!lua name=library\nredis.register_function{function_name='version', "
+                    "callback=function() return %d end, flags={'no-writes'}}" % version) == b"library"
+        wait_until_sent(ours)
+        assert theirs("FCALL_RO version 0") == version
+
+
+@variants("groups", [1, 4])
+def test_scripts_can_read_in_import_mode(site, groups):
+    """As on a replica of Redis, a script fails only when it writes, or declares that it may."""
+    skein = site.skein(3, "initial-groups %d" % groups)
+    admin, keys = site.client(skein.base), ["a", "b", "c"]
+    read, write = "return redis.call('MGET', unpack(KEYS))", "return redis.call('INCR', KEYS[#KEYS])"
+    assert admin("MSET a 1 b 2 c 3") == "OK"
+    assert admin("FUNCTION", "LOAD", "#!lua name=library\nredis.register_function('plain', function() return 1 end)\n"
+                 "redis.register_function{function_name='reading', callback=function() return 2 end, flags={'no-writes'}}") == b"library"
+    assert admin("CONFIG SET import-mode yes") == "OK"
+    clients = [site.client(port) for port in skein.ports]
+    for client, count in [(client, count) for client in clients for count in (1, 3, 1)]:
+        values = [b"1", b"2", b"3"][:count]
+        assert client("EVAL", read, count, *keys[:count]) == client("EVAL", "#!lua flags=no-writes\n" + read, count, *keys[:count]) == values
+        assert client.many([["MULTI"], ["EVAL", read, count, *keys[:count]], ["EXEC"]])[-1] == [values]
+        assert client("FCALL reading 0") == 2
+        for reply in (client("EVAL", write, count, *keys[:count]), client("EVAL", "#!lua\n" + read, count, *keys[:count]), client("FCALL plain 0"),
+                      client.many([["MULTI"], ["EVAL", write, count, *keys[:count]], ["EXEC"]])[-1][0]):
+            assert str(reply).startswith("READONLY"), reply
+    assert admin("MGET a b c") == [b"1", b"2", b"3"]
+    assert admin("CONFIG SET import-mode no") == "OK"
+    assert [client("EVAL", write, 3, *keys) for client in clients] == [4, 5, 6]

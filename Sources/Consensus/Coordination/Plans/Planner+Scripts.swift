@@ -13,6 +13,7 @@ final class ScriptRunner {
     fileprivate var effects = ScriptEffects()
     fileprivate private(set) var slots = SlotRange.all
     fileprivate private(set) var isMonitored = false
+    fileprivate private(set) var isClusterReadOnly = false
     fileprivate private(set) var user: User?
     /// Of the arguments of the running script's writes.
     fileprivate var writtenBytes = 0
@@ -55,6 +56,7 @@ final class ScriptRunner {
         job = next.number
         slots = next.scriptSlots
         isMonitored = next.isMonitored
+        isClusterReadOnly = next.hasReadOnlyScripts
         user = next.user
     }
 
@@ -213,6 +215,7 @@ extension Planner {
         call.slots = runner.slots
         call.remote = remote
         call.isMonitored = runner.isMonitored
+        call.isClusterReadOnly = runner.isClusterReadOnly
         call.user = runner.user
         call.clusterVersion = environment.map.clusterVersion
         call.time = environment.date * 1000

@@ -22,6 +22,7 @@ extension ScriptRunner {
         guard instructions > 0 else { return false }
         var call = ScriptCall()
         call.isReadOnly = spec.flags.contains(.readonly)
+        call.isClusterReadOnly = flags.contains(.readOnlyScripts)
         call.version = flags.contains(.resp3) ? .three : .two
         call.database = database
         call.remote = state.remoteCalls()

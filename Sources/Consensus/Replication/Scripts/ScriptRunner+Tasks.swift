@@ -80,7 +80,9 @@ extension ScriptRunner {
         }
         let whole = decoder.request(over: arguments.readable)
         if task.next == 0,
-            state.context.refusesForImport(whole, task.isTransaction ? .transaction : .command)
+            state.context.refusesForImport(
+                whole, task.isTransaction ? .transaction : .command,
+                admitsScripts: task.flags.contains(.readOnlyScripts))
         {
             return true
         }
@@ -184,6 +186,7 @@ extension ScriptRunner {
         runsFunction = if case .call = script { true } else { false }
         var call = ScriptCall()
         call.isReadOnly = spec.flags.contains(.readonly)
+        call.isClusterReadOnly = task.flags.contains(.readOnlyScripts)
         call.version = state.context.reply.version
         call.database = task.database
         task.remote = state.remoteCalls()

@@ -9,7 +9,7 @@ internal import Store
 ///     ceilings: term | soft | hard | [overshoot]       (`AllocationBudget`; from version 4 on, overshoot from 5 on)
 ///     run:      origin node | origin boot | replied | first number | count | command ...
 ///     replied:  floor | count of ranges | (gap | length) ...         (`NumberSet`)
-///     command:  u8 kind | u8 flags | u8 database | [user] | [import] | slots | after | length | arguments
+///     command:  u8 kind | u8 flags | u8 database | [user] | [import] | [client] | slots | after | length | arguments
 ///
 /// Numbers without a type are LEB128. A run consists of commands from one origin with consecutive
 /// numbers. A forward frame carries one run, and the leader copies it into the entry unchanged.
@@ -19,6 +19,7 @@ internal import Store
 ///
 /// `user` follows if 128 is added to the database: see `Flags.user`. No effect of apply depends on it.
 /// `import` follows if 64 is added: the command is executed only while that import lasts (`ImportFence`).
+/// `client` follows if 32 is added, from cluster version 7 on: twice `Flags.trackingClient`, plus 1 for `Flags.readOnlyScripts`.
 ///
 /// `slots` is 0, or the end of the group's slots as the client's node knows them (the last one plus one), for a command
 /// that concerns all keys of the group. If they are others by now, the command is not executed.
@@ -98,6 +99,12 @@ public struct Origin: Hashable, Sendable {
         self.init(node: node, boot: try reader.readVarint())
     }
 
+    /// The `CommandContext.writer` of one of its clients. It differs from those of other nodes and of earlier starts, whose writes
+    /// may still be in flight.
+    public func writer(client: UInt32) -> UInt64 {
+        UInt64(node & 0xfff) << 44 | (boot & 0xfff) << 32 | UInt64(client & 0x7fff_ffff)
+    }
+
     /// No node has an id with this bit (`ClusterMap.reservedNodes`).
     private static let waiterBit: UInt16 = 0x8000
 
@@ -155,13 +162,16 @@ public struct RunHeader: Equatable {
 /// One command of a run. It borrows the payload.
 public struct LoggedCommand: ~Escapable {
     public struct Flags: OptionSet, Sendable {
-        /// The flags in the low byte, and `user` and `importID` above it: they travel wherever the flags do.
+        /// The flags in the low byte, and `user`, `importID` and `client` above it: they travel wherever the flags do.
         public let rawValue: UInt128
 
         public init(rawValue: UInt128) { self.rawValue = rawValue }
         public init(byte: UInt8) { rawValue = UInt128(byte) }
         public init(user: UInt64) { rawValue = UInt128(user << 8) }
         public init(importID: UInt32) { rawValue = UInt128(importID) << 64 }
+        /// - Parameter trackingClient: only its lower 31 bits are kept.
+        public init(trackingClient: UInt32) { rawValue = UInt128(trackingClient) << 97 }
+        fileprivate init(client: UInt32) { rawValue = UInt128(client) << 96 }
 
         /// The flags as they are encoded.
         public var byte: UInt8 { UInt8(truncatingIfNeeded: rawValue) }
@@ -171,6 +181,13 @@ public struct LoggedCommand: ~Escapable {
         public var importID: UInt32 { UInt32(truncatingIfNeeded: rawValue >> 64) }
         /// A command without scripts has its `CommandContext.writer` in that place.
         public var writer: UInt64 { contains(.scripted) ? 0 : user }
+        /// For a command that runs scripts, the id of its client if that tracks keys with NOLOOP; otherwise 0.
+        var trackingClient: UInt32 { client >> 1 }
+        fileprivate var client: UInt32 { UInt32(rawValue >> 96) }
+        /// The cluster version that introduced `trackingClient` and `readOnlyScripts`.
+        public static let clientSince: UInt32 = 7
+        /// The command's scripts may run but not write, because the cluster is a standby or is importing data.
+        public static let readOnlyScripts = Flags(rawValue: 1 << 96)
         public static let resp3 = Flags(rawValue: 1)
         public static let large = Flags(rawValue: 2)
         /// The read is a WAIT.
@@ -206,6 +223,7 @@ public struct LoggedCommand: ~Escapable {
     static let encodedBytesMin = 6
     private static let hasUser: UInt8 = 0x80
     private static let hasImport: UInt8 = 0x40
+    private static let hasClient: UInt8 = 0x20
     /// Where the flags are in an encoded command.
     public static let flagsOffset = 1
 
@@ -216,8 +234,10 @@ public struct LoggedCommand: ~Escapable {
         let place: UInt8 = try reader.read()
         let user = place & Self.hasUser == 0 ? 0 : try reader.readVarint()
         let importID: UInt32 = place & Self.hasImport == 0 ? 0 : try reader.readNumber()
+        let client: UInt32 = place & Self.hasClient == 0 ? 0 : try reader.readNumber()
         flags = Flags(byte: byte).union(Flags(user: user)).union(Flags(importID: importID))
-        database = place & ~(Self.hasUser | Self.hasImport)
+            .union(Flags(client: client))
+        database = place & ~(Self.hasUser | Self.hasImport | Self.hasClient)
         guard database < 16 else { throw .invalid("database") }
         guard let end = UInt16(exactly: try reader.readVarint()), end <= HashSlot.count else {
             throw .invalid("slots")
@@ -239,9 +259,10 @@ public struct LoggedCommand: ~Escapable {
         bytes.append(flags.byte)
         bytes.append(
             UInt8(database) | (flags.user == 0 ? 0 : hasUser)
-                | (flags.importID == 0 ? 0 : hasImport))
+                | (flags.importID == 0 ? 0 : hasImport) | (flags.client == 0 ? 0 : hasClient))
         if flags.user != 0 { bytes.append(varint: flags.user) }
         if flags.importID != 0 { bytes.append(varint: UInt64(flags.importID)) }
+        if flags.client != 0 { bytes.append(varint: UInt64(flags.client)) }
         bytes.append(varint: UInt64(slotsEnd))
         bytes.append(varint: after)
         bytes.append(varint: UInt64(argumentBytes))

@@ -22,11 +22,15 @@ extension CommandContext {
     }
 
     /// Whether the request may not be executed, because of `import-mode` or `ImportFence`. If so, this writes the error reply.
-    mutating func refusesForImport(_ request: Request, _ kind: CommandKind) -> Bool {
+    ///
+    /// - Parameter admitsScripts: whether its scripts will be kept from writing.
+    mutating func refusesForImport(
+        _ request: Request, _ kind: CommandKind, admitsScripts: Bool = false
+    ) -> Bool {
         refusesForImport {
             var changesKeys = false
             kind.forEachCommand(of: request, database: 0) { _, spec, _ in
-                if spec.changesKeys { changesKeys = true }
+                if spec.changesKeys, !(admitsScripts && spec.runsScript) { changesKeys = true }
             }
             return changesKeys
         }

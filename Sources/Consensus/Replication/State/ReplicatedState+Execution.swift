@@ -40,10 +40,14 @@ extension ReplicatedState {
             try dropFragments(of: command, from: origin)
             return .moved
         }
-        if command.kind == .effects { return try applyRun(command, origin: origin) }
+        defer { context.writer = 0 }
+        if command.kind == .effects {
+            let client = command.flags.trackingClient
+            if client != 0 { context.writer = origin.writer(client: client) }
+            return try applyRun(command, origin: origin)
+        }
         guard isRetired || hasSlots(upTo: command.slotsEnd) else { return .moved }
         context.writer = command.flags.writer
-        defer { context.writer = 0 }
         guard command.flags.contains(.large) else {
             var decoder = ArgumentDecoder()
             swap(&decoder, &arguments)

@@ -79,6 +79,8 @@ public final class Export {
     /// A node whose knowledge of the changes is older may be cut off. It asks the groups more often than that.
     private static let viewAgeMax = Interval.milliseconds(500)
     private static let pingInterval = Interval.seconds(1)
+    /// The journal has no functions, so the libraries are compared this often.
+    private static let librariesInterval = Interval.milliseconds(250)
     private static let retryInterval = Interval.milliseconds(100)
 
     public let session: SessionID
@@ -111,6 +113,9 @@ public final class Export {
     /// The requests of one round. The next begins when all have their replies, so that no older value follows a newer one.
     private var round: [(request: GroupRequest, keys: [Key])] = []
     private var librariesChecksum: Int64 = 0
+    /// When the libraries were last requested, and when the last request that got its reply was sent.
+    private var librariesRequestedAt, librariesFreshAt: Instant
+    private var librariesDueAt = Instant(nanoseconds: 0)
     private var selected: Int?
     private var pingAt = Instant(nanoseconds: 0)
     /// The replication offset behind all that was sent, behind the last change, and as the replica has acknowledged it.
@@ -132,6 +137,7 @@ public final class Export {
             (0..<3).map { _ in IntegerText.hexadecimal(context.random.next()) }.joined().prefix(40))
         file = RDBWriter(options.dialect)
         (startedAt, resumeAt, deadline) = (context.now.boot, context.now.boot, context.now.boot)
+        (librariesRequestedAt, librariesFreshAt) = (startedAt, startedAt)
     }
 
     /// What its user must be permitted for as long as it lasts.
@@ -159,7 +165,8 @@ public final class Export {
         let state =
             phase != .streaming || !missing.isEmpty
             ? "sync" : self.isFresh(now: now) ? "online" : "stale"
-        let age = max(0, (now - (freshAt ?? startedAt)).nanoseconds / 1_000_000)
+        let age = max(
+            0, (now - min(freshAt ?? startedAt, librariesFreshAt)).nanoseconds / 1_000_000)
         return
             "port=\(options.port),state=\(state),offset=\(acknowledged ?? 0),pending_keys=\(keys),"
             + "pending_bytes=\(max(0, changesEnd - (acknowledged ?? 0))),view_age_ms=\(age),"
@@ -222,7 +229,10 @@ public final class Export {
         guard now >= resumeAt, output.count + queuedBytes < Self.unsentBytesMax else {
             return deadline = max(resumeAt, now + .milliseconds(2))
         }
-        if phase == .streaming, now >= pingAt, isFresh { stream(["PING"], [], &output) }
+        if phase == .streaming, now >= pingAt, isFresh {
+            stream(["PING"], [], &output)
+            pingAt = now + Self.pingInterval
+        }
         request(&router, &context)
     }
 
@@ -263,7 +273,7 @@ public final class Export {
             let group = context.cluster.group(of: HashSlot(UInt16(ScanCursor(raw: cursor).slot)))
             let scan = Feed.request(.scan, "\(cursor)", dialect)
             round = [(router.send(scan, to: group, database: database, context), [])]
-        case .streaming where now < pingAt:
+        case .streaming where now < librariesDueAt:
             for batch in takeBatches(context) {
                 let update = Feed.request(
                     .update, dialect, "\(context.random.next() >> 1)",
@@ -277,8 +287,7 @@ public final class Export {
                     ))
             }
         case .libraries, .streaming:
-            // The journal has no functions, so they are compared with each ping.
-            pingAt = now + Self.pingInterval
+            librariesRequestedAt = now
             round = [
                 (
                     router.send(
@@ -346,6 +355,7 @@ public final class Export {
             phase = .scanning(database: next, cursor: cursor)
             if copying.isEmpty, next == Keyspace.databaseCount { endFile(&output) }
         case .libraries:
+            librariesFreshAt = librariesRequestedAt
             if parts.count == 3, let records = parts[1].bytes {
                 librariesChecksum = parts[0].number ?? 0
                 write(records, &output)
@@ -356,6 +366,10 @@ public final class Export {
                 endFile(&output)
             }
         case .streaming where keys.isEmpty:
+            // Counted from the reply, or a distant leader would leave no time for keys.
+            (librariesFreshAt, librariesDueAt) = (
+                librariesRequestedAt, now + Self.librariesInterval
+            )
             guard parts.count == 3, let payload = parts[2].bytes else { return }
             librariesChecksum = parts[0].number ?? 0
             stream(["FUNCTION", "RESTORE"], [payload, Array("FLUSH".utf8)], &output)

@@ -3,7 +3,7 @@ internal import Bytes
 internal import Commands
 public import NodeCore
 public import RESP
-internal import Replication
+public import Replication
 
 /// The options of CLIENT TRACKING ON.
 public struct TrackingOptions {
@@ -117,6 +117,8 @@ public final class TrackingClient {
     let session: SessionID
     /// Marks its writes in the journal: see `CommandContext.writer`.
     public let writer: UInt64
+    /// Marks the writes of its scripts in the same way.
+    public let scriptFlags: LoggedCommand.Flags
     public internal(set) var options: TrackingOptions {
         didSet { prefixBytes = options.prefixes.heldBytes }
     }
@@ -148,10 +150,11 @@ public final class TrackingClient {
         self.session = session
         self.options = options
         prefixBytes = options.prefixes.heldBytes
-        // Distinct from the clients of other nodes and of earlier starts, whose writes may still be in flight.
-        writer =
-            UInt64(context.origin.node & 0xfff) << 44 | (context.origin.boot & 0xfff) << 32
-            | UInt64(UInt32(truncatingIfNeeded: clientID))
+        let id = UInt32(truncatingIfNeeded: clientID)
+        writer = context.origin.writer(client: id)
+        scriptFlags =
+            context.cluster.clusterVersion >= LoggedCommand.Flags.clientSince
+            ? LoggedCommand.Flags(trackingClient: id) : []
     }
 
     /// Whether the keys of its next read are tracked.

@@ -66,7 +66,7 @@ extension Dispatcher {
                 &context)
         }
         if pause.isActive || context.configuration.acceptsOnlyImporter
-            || session.migration.importID != nil,
+            || session.migration.importID != nil || session.migration.hasReadOnlyScripts,
             let step = restrictByPauseOrImport(&session, request, spec, &context)
         {
             return step
@@ -108,17 +108,23 @@ extension Dispatcher {
             session.input.isPostponed = true
             return .wait
         }
+        // As on a replica of Redis, a script fails only when it tries to write.
+        let admitsScripts =
+            context.configuration.acceptsOnlyImporter && session.migration.importID == nil
+            && context.cluster.clusterVersion >= LoggedCommand.Flags.clientSince
+        session.migration.hasReadOnlyScripts = admitsScripts
+        let changesKeys = specs.contains { $0.changesKeys && !(admitsScripts && $0.runsScript) }
         let error: StaticString
         switch session.migration.importID {
-        case nil where context.configuration.isStandby && specs.contains(where: \.changesKeys):
+        case nil where context.configuration.isStandby && changesKeys:
             error = "READONLY This cluster is a standby, and takes no writes until 'skein promote'."
         case nil where context.configuration.isStandby && spec.hasOwnNamespace:
             guard let refusal = spec.namespace?.refusalOnStandby(of: spec) else { return nil }
             error = refusal
-        case nil where context.configuration.importMode && specs.contains(where: \.changesKeys):
+        case nil where context.configuration.importMode && changesKeys:
             error = CommandSpec.importModeError
         // This saves a log entry. The groups have the last word.
-        case let id? where id < context.access.importID && specs.contains(where: \.changesKeys):
+        case let id? where id < context.access.importID && changesKeys:
             error = ImportFence.endedError
         case .some
         where Self.isFollowerOnly(request, spec)

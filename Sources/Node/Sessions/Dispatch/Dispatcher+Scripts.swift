@@ -1,6 +1,7 @@
 internal import Access
 internal import AccessControl
 internal import Bytes
+internal import ChangeConsumers
 internal import Commands
 internal import NodeCore
 internal import PubSub
@@ -135,6 +136,7 @@ extension Dispatcher {
         [
             .scripted, monitors.isEmpty ? [] : .monitored,
             LoggedCommand.Flags(user: session.login.scriptUser?.number ?? 0),
+            session.tracking.flatMap { $0.options.ignoresOwnWrites ? $0.scriptFlags : nil } ?? [],
         ]
     }
 }

@@ -64,6 +64,7 @@ public struct Session: ~Copyable {
         var flags: LoggedCommand.Flags = resp == .three ? .resp3 : []
         if noTouch { flags.insert(.noTouch) }
         if let id = migration.importID { flags.formUnion(LoggedCommand.Flags(importID: id)) }
+        if migration.hasReadOnlyScripts { flags.insert(.readOnlyScripts) }
         return flags
     }
     private let addressOnly = AddressOnly()
@@ -72,6 +73,8 @@ public struct Session: ~Copyable {
     struct MigrationRole {
         /// CLIENT IMPORT-SOURCE: it may write while this import lasts, also in `import-mode`.
         var importID: UInt32?
+        /// As of its latest command, the cluster accepts writes only from an importer, and this is another client.
+        var hasReadOnlyScripts = false
         /// It has sent SYNC or PSYNC.
         var isReplica = false
         var options = Export.Options()
