@@ -28,7 +28,11 @@ struct MemoryPressure {
     /// When the excess is next reported; `.distantFuture` while there is none.
     private(set) var reportAt = Instant.distantFuture
     /// When the excess began, or a key was last evicted.
-    private var progressAt = Instant(nanoseconds: 0)
+    private var progressAt = Instant(nanoseconds: 0) {
+        didSet { isStalled = false }
+    }
+    /// Nothing has been evicted for `stallTime`. Only progress ends that, also for a check that repeats an earlier time.
+    private var isStalled = false
     private var evicted: UInt64 = 0
     /// The size of the replicas that were not fresh at the last report.
     private var staleBytes = 0
@@ -84,7 +88,8 @@ struct MemoryPressure {
                 + (now - progressAt < Self.stallTime
                     ? Self.reportInterval : Self.stalledReportInterval)
         }
-        mayEvict = now - progressAt < Self.stallTime
+        if now - progressAt >= Self.stallTime { isStalled = true }
+        mayEvict = !isStalled
         holdsWrites = mayEvict && usedBytes - staleBytes > limit
     }
 
