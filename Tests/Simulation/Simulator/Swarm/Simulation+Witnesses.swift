@@ -9,7 +9,8 @@ extension Simulation {
 
     /// A witness's snapshots have no keys, whoever wrote them.
     func checkOutline(_ summary: SnapshotSummary, on number: Int) {
-        guard summary.rawBytes > 16 else { return }
+        // The slots, and four bytes for each range of tenants that has left the group.
+        guard summary.rawBytes > 32 else { return }
         fail("witness", "node \(number) has \(summary.rawBytes) bytes in \(summary.id)")
     }
 
