@@ -265,7 +265,10 @@ extension Engine {
             ("leaves more work", context.needsFullTurn),
             ("changes what is refused", context.capacity.refusal != limits.refusal),
             // Expiry times are rounded to milliseconds.
-            ("finds an earlier timer", nextDeadline < scheduled.1 - .milliseconds(1)),
+            (
+                "finds a timer in \((nextDeadline - now.boot).milliseconds) ms that was not scheduled",
+                nextDeadline < scheduled.1 - .milliseconds(1)
+            ),
         ]
         let work = findings.filter(\.1).map(\.0)
         invariant(work.isEmpty, "a skipped phase \(work.joined(separator: ", and "))")

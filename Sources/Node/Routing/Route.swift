@@ -137,9 +137,10 @@ public struct Route: ~Copyable {
     }
 
     /// Whether commands wait for something that does not touch this route, such as a link's window, the WAL or another route.
+    /// The retransmission timeout of unconfirmed waits is such a thing: it follows the round-trip time, which another thread measures.
     var needsTurns: Bool {
         hasUnsent || !nearReads.queue.isEmpty || !placedReads.isEmpty || !fences.isEmpty
-            || retryAt != nil
+            || retryAt != nil || blocked.awaitsConfirmation
     }
 
     /// Whether nothing is in flight and no timer is running.

@@ -238,6 +238,9 @@ public struct BlockedClients: ~Copyable {
 
     // MARK: News
 
+    /// Whether a retransmission timer is running.
+    var awaitsConfirmation: Bool { !unconfirmed.isEmpty }
+
     /// Queues all news for retransmission, because the leader has changed or may have missed some.
     mutating func restart() {
         epoch += 1
