@@ -146,19 +146,15 @@ public struct Reader: ~Copyable {
     ) -> (reads: Int64?, watches: Int64?) {
         var ofReads = serveBacklog(
             clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
-        if !queries.isEmpty, clock != nil {
-            swap(&backlog, &queries)
-            let ofQueries = serveBacklog(
-                clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
-            swap(&backlog, &queries)
-            if let ofQueries { ofReads = max(ofReads ?? .min, ofQueries) }
-        }
-        if !slowQueries.isEmpty, clock != nil {
-            swap(&backlog, &slowQueries)
-            let ofQueries = serveBacklog(
-                clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
-            swap(&backlog, &slowQueries)
-            if let ofQueries { ofReads = max(ofReads ?? .min, ofQueries) }
+        if clock != nil, !queries.isEmpty || !slowQueries.isEmpty {
+            for isSlow in [false, true] {
+                exchangeBacklog(withSlowQueries: isSlow)
+                let ofQueries = serveBacklog(
+                    clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts,
+                    &random)
+                exchangeBacklog(withSlowQueries: isSlow)
+                if let ofQueries { ofReads = max(ofReads ?? .min, ofQueries) }
+            }
         }
         guard !watches.isEmpty else { return (ofReads, nil) }
         swap(&backlog, &watches)
@@ -166,6 +162,10 @@ public struct Reader: ~Copyable {
         let ofWatches = serveBacklog(
             clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
         return (ofReads, ofWatches)
+    }
+
+    private mutating func exchangeBacklog(withSlowQueries isSlow: Bool) {
+        if isSlow { swap(&backlog, &slowQueries) } else { swap(&backlog, &queries) }
     }
 
     /// Serves waiting reads in order, as long as their round is confirmed and their index is

@@ -9,6 +9,7 @@ public import Search
 public struct Pipeline {
     /// What the groups must execute.
     public private(set) var selection: Selection
+    public let ranking: Plan.Ranking
     public var result = AggregateResult()
     private var stages: [any Stage] = []
     /// The number of columns before the first `GROUPBY`, and the column of each load.
@@ -16,7 +17,6 @@ public struct Pipeline {
     /// The next row is the last.
     private var input: [Row] = []
     private var hasEnded = false
-    private var isNearest = false
     private let wantsCount: Bool
 
     /// - Parameter seed: for RANDOM_SAMPLE.
@@ -26,7 +26,7 @@ public struct Pipeline {
         selection = request.selection
         wantsCount = request.wantsCount
         let plan = try Plan(selection, definition)
-        isNearest = plan.nearestCount != nil
+        ranking = plan.ranking
         let loadsAll = selection.loadsAll
         var columns = Columns {
             loadsAll || $0 == Plan.keyName || definition.number(of: $0) != nil
@@ -38,6 +38,7 @@ public struct Pipeline {
         for step in request.steps { try add(step, &columns, parameters, seed: seed) }
         _ = arrangement()
         close(columns)
+        try plan.check(loads: selection.loads)
         // The fields of `LOAD *` take the place of what the index has.
         if loadsAll, !definition.isJSON { selection.implicitLoads = [] }
         result.names = columns.names
@@ -64,9 +65,7 @@ public struct Pipeline {
     ) throws(SearchError) {
         switch step {
         case .load(let list):
-            guard list.count <= SearchLimits.loadsMax else {
-                throw SearchError("A query can load at most \(SearchLimits.loadsMax) fields")
-            }
+            try Plan.check(loadCount: list.count)
             for (source, alias) in list {
                 try load(Columns.name(source), as: alias ?? Columns.name(source), &columns)
             }
@@ -180,7 +179,7 @@ public struct Pipeline {
     private func record(of row: Row) -> Record {
         var values = [Value](repeating: .missing, count: width)
         for (column, value) in zip(loaded, row.content?.values ?? []) { values[column] = value }
-        let origin: Value = isNearest ? .list([row.rank, .text(row.key)]) : .text(row.key)
+        let origin: Value = ranking.isNearest ? .list([row.rank, .text(row.key)]) : .text(row.key)
         return Record(values: values, fields: row.content?.fields ?? [], origin: origin)
     }
 

@@ -32,7 +32,7 @@ final class Cursor {
         (user, timeout, options) = (invocation.caller.name, request.timeout, request.cursor)
         (usedAt, reader) = (now, invocation.seed)
         pipeline = try Pipeline(request, entry.definition, seed: invocation.seed)
-        retrieval = try Retrieval(pipeline.selection, entry)
+        retrieval = Retrieval(pipeline.selection, pipeline.ranking, index: entry.id)
         retrieval.isOrdered = pipeline.isStreaming
         requestBytes = invocation.arguments.reduce(request.expressionBytes) { $0 + $1.count + 100 }
     }

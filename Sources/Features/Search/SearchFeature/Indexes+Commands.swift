@@ -83,7 +83,7 @@ extension Indexes {
         skein.index|put name id definition: Only nodes send this.
         skein.index|drop name id: Only nodes send this.
         skein.index|alias alias id target: Only nodes send this.
-        skein.index|adopt update [skipping-id]: Only nodes send this.
+        skein.index|adopt update [id-to-confirm]: Only nodes send this.
         skein.index|delete id key: Deletes a key if the index with this id covers it.
         """
 }

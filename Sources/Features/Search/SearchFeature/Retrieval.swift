@@ -23,10 +23,7 @@ struct Retrieval {
 
     private let index: UInt64
     private var selection: Selection
-    /// From the `Plan`, which is too large for a cursor to keep.
-    private let plan: (bestCount: Int?, isDescending: Bool, needsStatistics: Bool)
-    /// Whether the rows are ranked by their distances, so that `SORTBY` uses `Row.sortKey`.
-    let isNearest: Bool
+    let ranking: Plan.Ranking
     private let offset: Int
     private var phase = Phase.start
     private var isContentRequired = false
@@ -49,17 +46,15 @@ struct Retrieval {
     var needsRound = false
 
     /// - Parameter offset: where the page begins. It ends at the selection's count.
-    init(_ selection: Selection, _ entry: IndexCatalog.Entry, offset: Int = 0) throws(SearchError) {
-        index = entry.id
+    init(_ selection: Selection, _ ranking: Plan.Ranking, index: UInt64, offset: Int = 0) {
+        self.index = index
         self.selection = selection
+        self.ranking = ranking
         self.offset = offset
-        let whole = try Plan(selection, entry.definition)
-        plan = (whole.bestCount, whole.isDescending, whole.needsStatistics)
-        isNearest = whole.nearestCount != nil
     }
 
     var byteCount: Int { rowBytes + (best?.byteCount ?? 0) + (resorted?.byteCount ?? 0) }
-    private var isStreaming: Bool { plan.bestCount == nil }
+    private var isStreaming: Bool { ranking.bestCount == nil }
     private var wantsContent: Bool { selection.loadsAll || !selection.loads.isEmpty }
     /// A slice cannot pause while it loads its best rows, and highlighting them all could take too long.
     private var mayLoadWhileRanking: Bool { selection.highlights.isEmpty }
@@ -100,12 +95,12 @@ struct Retrieval {
         }
         guard isRoundOver else { return .proceed }
         switch phase {
-        case .start where plan.needsStatistics:
+        case .start where ranking.needsStatistics:
             phase = .counting
             return .begin(Round(.statistics, of: index, selection))
         case .start, .counting: return rank(isCheapToLoad: isCheapToLoad)
         case .ranking:
-            if isNearest { total = best?.count ?? 0 }
+            if ranking.isNearest { total = best?.count ?? 0 }
             phase = .ordering
             fallthrough
         case .ordering: return order() ? fetch() : .yield
@@ -115,7 +110,8 @@ struct Retrieval {
                 throw SearchError(reply: "TRYAGAIN The rows of this page keep changing")
             }
             isContentRequired =
-                mayLoadWhileRanking && plan.bestCount ?? 0 <= max(Self.eagerRowsMax, 2 * rows.count)
+                mayLoadWhileRanking
+                && ranking.bestCount ?? 0 <= max(Self.eagerRowsMax, 2 * rows.count)
             if !isContentRequired {
                 selection.contentKeys += awaited.keys.sorted { $0.lexicographicallyPrecedes($1) }
             }
@@ -131,14 +127,14 @@ struct Retrieval {
         (total, rowBytes) = (0, 0)
         rows = []
         awaited = [:]
-        best = plan.bestCount.map { BestRows(capacity: $0, isDescending: plan.isDescending) }
-        if isNearest, selection.sortBy != nil {
+        best = ranking.bestCount.map { BestRows(capacity: $0, isDescending: ranking.isDescending) }
+        if ranking.isNearest, selection.sortBy != nil {
             resorted = BestRows(
                 capacity: selection.count ?? .max, isDescending: selection.isDescending)
         }
         let isEager =
             isCheapToLoad && mayLoadWhileRanking && offset == 0
-            && plan.bestCount ?? .max <= Self.eagerRowsMax
+            && ranking.bestCount ?? .max <= Self.eagerRowsMax
         let hasContent = wantsContent && (isStreaming || isContentRequired || isEager)
         var round = round(hasContent: hasContent, from: 0)
         round.isContentOptional = isEager

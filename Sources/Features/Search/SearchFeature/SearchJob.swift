@@ -12,7 +12,8 @@ final class SearchJob: Job {
     init(_ request: SearchRequest, _ entry: IndexCatalog.Entry) throws(SearchError) {
         self.entry = entry
         self.request = request
-        retrieval = try Retrieval(request.selection, entry, offset: request.offset)
+        let ranking = try Plan(request.selection, entry.definition).ranking
+        retrieval = Retrieval(request.selection, ranking, index: entry.id, offset: request.offset)
     }
 
     var timeout: Int64 { request.timeout }
@@ -30,7 +31,7 @@ final class SearchJob: Job {
         // The reply repeats the names in each row.
         let nameBytes = request.names.reduce(0) { $0 + $1.count }
         guard bytes + rows.count * nameBytes <= context.queryBytesMax else { throw .tooLarge }
-        let sortKey: KeyPath<Row, Value> = retrieval.isNearest ? \.sortKey : \.rank
+        let sortKey: KeyPath<Row, Value> = retrieval.ranking.isNearest ? \.sortKey : \.rank
         return .reply { [request] in request.write(rows, total: total, sortKey: sortKey, to: &$0) }
     }
 }

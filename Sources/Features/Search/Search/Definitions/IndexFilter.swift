@@ -16,13 +16,7 @@ public struct IndexFilter {
         self.text = text
         var columns = Columns { _ in true }
         expression = try ExpressionParser.parse(text, parameters: [:], &columns)
-        sources = columns.loads.map {
-            if let field = StoredField(attribute: $0.source, of: definition) {
-                return .stored(field)
-            }
-            if $0.source == Plan.keyName { return .key }
-            return definition.isJSON ? .nothing : .stored(StoredField(identifier: $0.source))
-        }
+        sources = columns.loads.map { Plan.Source(named: $0.source, in: definition) }
     }
 
     /// Whether all replicas agree on `admits`, whatever their libraries.

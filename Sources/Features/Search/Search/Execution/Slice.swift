@@ -22,8 +22,8 @@ struct Slice {
         contentKeys = Set(plan.selection.contentKeys)
         reply = SliceReply(.served, next: request.range.lowerBound)
         reply.statistics.matches = request.kind == .statistics ? plan.leaves.map { _ in 0 } : []
-        if request.positions.isEmpty, let count = plan.bestCount {
-            best = BestRows(capacity: count, isDescending: plan.isDescending)
+        if request.positions.isEmpty, let count = plan.ranking.bestCount {
+            best = BestRows(capacity: count, isDescending: plan.ranking.isDescending)
         }
         var keys: [(key: [UInt8], position: UInt64)] = []
         for key in plan.selection.keys { keys.append((key, keyspace.inspect(key.span, in: 0).0)) }
@@ -56,7 +56,7 @@ struct Slice {
         guard !matches.set.isEmpty else { return }
         if let query = plan.nearest?.query {
             try work.charge(query.work(for: matches.set.count, in: segment))
-        } else if plan.bestCount == 0 {
+        } else if plan.ranking.bestCount == 0 {
             return reply.total += matches.set.count
         }
         if best != nil, let query = plan.nearest?.query {

@@ -11,6 +11,29 @@ public struct Plan {
         case score
         case distance(VectorQuery)
         case stored(StoredField)
+
+        /// Resolves a name that does not depend on the query: an attribute, the key, or another field of a hash.
+        init(named name: [UInt8], in definition: IndexDefinition) {
+            if let field = StoredField(attribute: name, of: definition) {
+                self = .stored(field)
+            } else if name == Plan.keyName {
+                self = .key
+            } else {
+                self = definition.isJSON ? .nothing : .stored(StoredField(identifier: name))
+            }
+        }
+    }
+
+    /// How the rows of the groups are combined. Unlike the plan, it is small enough for a cursor to keep.
+    public struct Ranking {
+        /// How many rows the groups choose by `Row.rank`; nil for all.
+        public let bestCount: Int?
+        /// The order of `Row.rank`.
+        public let isDescending: Bool
+        /// Whether the rows are ranked by their distances, so that `SORTBY` uses `Row.sortKey`.
+        public let isNearest: Bool
+        /// Whether `Selection.statistics` must be collected first.
+        public let needsStatistics: Bool
     }
 
     public static let keyName = Array("__key".utf8)
@@ -46,10 +69,7 @@ public struct Plan {
         leaves = parser.leaves
         nearest = parser.nearest
         distances = parser.distances
-        guard selection.loads.count <= SearchLimits.loadsMax else {
-            throw SearchError("A query can load at most \(SearchLimits.loadsMax) fields")
-        }
-        for name in selection.loads { sources.append(try source(named: name)) }
+        sources = try sources(of: selection.loads)
         for name in selection.highlights.flatMap(\.fields) where definition.number(of: name) == nil
         {
             throw SearchError("Property `\(name.excerpt)` is not in schema")
@@ -61,35 +81,44 @@ public struct Plan {
         sortSource = try source(named: name)
     }
 
+    private func sources(of loads: [[UInt8]]) throws(SearchError) -> [Source] {
+        try Self.check(loadCount: loads.count)
+        return try loads.map(source(named:))
+    }
+
     private func source(named name: [UInt8]) throws(SearchError) -> Source {
-        if let field = StoredField(attribute: name, of: definition) { return .stored(field) }
+        guard definition.number(of: name) == nil else { return Source(named: name, in: definition) }
         if let distance = distances.first(where: { $0.name == name }) {
             return .distance(distance.query)
         }
-        if name == Self.keyName { return .key }
         if name == Self.scoreName, selection.wantsScores { return .score }
-        guard definition.isJSON else { return .stored(StoredField(identifier: name)) }
-        guard name.first == UInt8(ascii: "$") else { return .nothing }
+        guard definition.isJSON, name.first == UInt8(ascii: "$") else {
+            return Source(named: name, in: definition)
+        }
         return .stored(StoredField(identifier: name, path: try JSONPath(ofSearch: name)))
     }
 
+    /// Throws if a query asks for more fields than it may load.
+    public static func check(loadCount: Int) throws(SearchError) {
+        guard loadCount > SearchLimits.loadsMax else { return }
+        throw SearchError("A query can load at most \(SearchLimits.loadsMax) fields")
+    }
+
+    /// Throws if a group could not load these fields.
+    public func check(loads: [[UInt8]]) throws(SearchError) { _ = try sources(of: loads) }
+
     /// The names under which the query yields distances.
     public var distanceNames: [[UInt8]] { distances.map(\.name) }
-    /// The K of a KNN query.
-    public var nearestCount: Int? { nearest?.count }
-    /// How many rows the groups choose by `Row.rank`; nil for all.
-    public var bestCount: Int? { nearest?.count ?? selection.count }
-    /// The order of `Row.rank`.
-    public var isDescending: Bool {
-        nearest == nil && (selection.sortBy == nil || selection.isDescending)
+
+    public var ranking: Ranking {
+        Ranking(
+            bestCount: nearest?.count ?? selection.count,
+            isDescending: nearest == nil && (selection.sortBy == nil || selection.isDescending),
+            isNearest: nearest != nil,
+            needsStatistics: needsScores && selection.scorer.needsStatistics && !leaves.isEmpty)
     }
 
     var needsScores: Bool {
         selection.wantsScores || nearest == nil && sortSource == nil && selection.count ?? 0 > 0
-    }
-
-    /// Whether `Selection.statistics` must be collected first.
-    public var needsStatistics: Bool {
-        needsScores && selection.scorer.needsStatistics && !leaves.isEmpty
     }
 }

@@ -27,9 +27,7 @@ extension QueryParser {
     mutating func text() throws(SearchError) -> Clause? {
         let hasStarBefore = scanner.takeAdjacent("*")
         let isLiteral = scanner.isAtTerm
-        let quoted = scanner.isAtQuote ? try scanner.quoted() : nil
-        guard let given = quoted == nil ? try termOrParameter() : quoted.map(QueryScanner.unescaped)
-        else {
+        guard let (given, quoted) = try nextWord() else {
             guard hasStarBefore else { throw scanner.syntaxError }
             return .all
         }
@@ -43,6 +41,13 @@ extension QueryParser {
         return try stemmed(word)
     }
 
+    /// Reads a quotation, a term or a parameter. `word` has no escapes; `quoted` is a quotation as it was written.
+    private mutating func nextWord() throws(SearchError) -> (word: [UInt8], quoted: [UInt8]?)? {
+        guard scanner.isAtQuote else { return try termOrParameter().map { ($0, nil) } }
+        let quoted = try scanner.quoted()
+        return (QueryScanner.unescaped(quoted), quoted)
+    }
+
     /// Without escapes; nil if neither comes next.
     mutating func termOrParameter() throws(SearchError) -> [UInt8]? {
         scanner.isAtTerm ? scanner.term() : try scanner.parameter().map(QueryScanner.unescaped)
@@ -53,10 +58,7 @@ extension QueryParser {
         var distance = 0
         while distance < 3, scanner.take("%") { distance += 1 }
         scanner.skipBlanks()
-        let quoted = scanner.isAtQuote ? QueryScanner.unescaped(try scanner.quoted()) : nil
-        guard let word = quoted == nil ? try termOrParameter() : quoted else {
-            throw scanner.syntaxError
-        }
+        guard let word = try nextWord()?.word else { throw scanner.syntaxError }
         for _ in 0..<distance { try scanner.expect("%") }
         return try leaf(
             TermPattern(.fuzzy(distance: distance), Tokenizer.lowercased(word), in: .word, seed))
