@@ -1,6 +1,6 @@
 // swift-tools-version: 6.2
 // A target may import its dependencies, and theirs: `scripts/check` enforces that, and
-// `docs/architecture.md` draws it. `docs/testing.md` describes the environment variables.
+// `docs/developing/architecture.md` draws it. `docs/developing/testing.md` describes the environment variables.
 import Foundation
 import PackageDescription
 

@@ -98,8 +98,8 @@ need_pypi() {
 }
 # Python compiles the modules that are imported, which are few.
 pip_install() { "$place/bin/pip" install --no-compile --quiet --disable-pip-version-check "$@"; }
-# The version that docs/clients.md names.
-need_redis_py() { need_pypi clients "redis==$(sed -n 's/^Tested with redis-py \([0-9.]*[0-9]\).*/\1/p' "$root/docs/clients.md")"; }
+# The version that docs/using/clients.md names.
+need_redis_py() { need_pypi clients "redis==$(sed -n 's/^Tested with redis-py \([0-9.]*[0-9]\).*/\1/p' "$root/docs/using/clients.md")"; }
 need_pytest() { need_pypi pytest pytest==9.2.0 pytest-xdist==3.9.0 ruff==0.17.8; }
 need_schemathesis() { need_pypi schemathesis schemathesis==4.32.5; }
 

@@ -1,5 +1,5 @@
 # Alerts for Prometheus. Those that the mixins of redis_exporter and etcd have, too, have their names there.
-# docs/monitoring.md says what to do about each.
+# docs/operating/monitoring.md says what to do about each.
 groups:
   - name: skein-nodes
     rules:

@@ -1,4 +1,4 @@
-# An example for Prometheus: it asks the HTTP gateway beside each node. docs/monitoring.md
+# An example for Prometheus: it asks the HTTP gateway beside each node. docs/operating/monitoring.md
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -13,7 +13,7 @@ public struct EtcdCommand: AsyncParsableCommand, Sendable {
         commandName: "etcd", _superCommandName: "skein-gateway",
         abstract: "Serves the etcd API for a node.",
         discussion:
-            "A node with etcd-port or etcd-tenant starts it, and tells it the ports. See docs/etcd.md.",
+            "A node with etcd-port or etcd-tenant starts it, and tells it the ports. See docs/using/etcd.md.",
         helpNames: .long)
 
     @Option(help: "Address of the node, HOST:PORT.")

@@ -7,7 +7,7 @@ internal import Skein
 /// Serves the tenants that the node names in its replies to the heartbeat.
 ///
 /// A call passes `Router`, which finds its method and its caller's `Session`. The method translates it into the commands of
-/// `docs/etcd-commands.md`. All of that happens on one event loop.
+/// `docs/developing/etcd-commands.md`. All of that happens on one event loop.
 final class FrontEnd {
     private struct Port: Hashable {
         let tenant, host: String

@@ -6,7 +6,7 @@ import NIOCore
 import Skein
 
 /// `GET /metrics`: the node's metrics for Prometheus. Names, units and types are those of redis_exporter and etcd, for
-/// whatever both have; docs/monitoring.md explains the others.
+/// whatever both have; docs/operating/monitoring.md explains the others.
 struct Metrics {
     private let node: NodeMetrics
     private var output = Exposition()

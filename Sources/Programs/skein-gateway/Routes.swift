@@ -3,7 +3,7 @@ import Hummingbird
 import NIOCore
 import Skein
 
-/// The requests that the gateway serves: see docs/http.md.
+/// The requests that the gateway serves: see docs/using/http.md.
 struct Routes: Sendable {
     let clients: Clients
     let bodyBytesMax: Int

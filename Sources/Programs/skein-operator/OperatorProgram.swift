@@ -11,7 +11,7 @@ struct OperatorProgram: AsyncParsableCommand {
         commandName: "skein-operator",
         abstract: "Runs the Skein clusters that SkeinCluster resources describe.",
         discussion:
-            "Runs in a pod, with its service account, until SIGTERM. See docs/kubernetes.md.",
+            "Runs in a pod, with its service account, until SIGTERM. See docs/operating/kubernetes.md.",
         version: "skein-operator 0.1.0")
 
     @Option(help: "Manage only the clusters in this namespace. (default: all namespaces)")

@@ -10,7 +10,7 @@ enum S3Program {
         if arguments.count == 2, arguments[1] == "--version" { return print("skein-s3 0.1.0") }
         guard arguments.count == 2, let location = try? S3Location(arguments[1]) else {
             print(
-                "skein-s3 is the S3 client that skein starts for an s3:// URL. See docs/object-storage.md."
+                "skein-s3 is the S3 client that skein starts for an s3:// URL. See docs/operating/object-storage.md."
             )
             exit(2)
         }

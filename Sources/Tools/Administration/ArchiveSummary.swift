@@ -57,7 +57,7 @@ public struct ArchiveSummary: Sendable {
 
     /// Nil if the archive needs no attention.
     public var warning: String? {
-        let nextStep = "See docs/archive.md#when-the-archive-fails"
+        let nextStep = "See docs/operating/archive.md#when-the-archive-fails"
         guard isLagging else { return error.map { "the archive is failing: \($0). \(nextStep)" } }
         let cause =
             cutTime == nil
@@ -66,7 +66,7 @@ public struct ArchiveSummary: Sendable {
         return "the archive lags by \(lagText): \(error ?? cause). \(nextStep)"
     }
 
-    /// The schema `Archive` of docs/openapi.yaml.
+    /// The schema `Archive` of docs/using/openapi.yaml.
     public var json: JSON {
         [
             "url": .string(url), "node": JSON(node), "lag_ms": .integer(lagMilliseconds),

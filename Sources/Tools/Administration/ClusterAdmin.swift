@@ -3,7 +3,7 @@ public import JSONCoding
 /// What an operator can see and do in a running cluster. `skein` and the gateway's admin API are both thin layers over it.
 ///
 /// It sends ordinary commands, so the nodes check every permission. Reports are JSON documents, whose schemas are in
-/// docs/openapi.yaml. All methods throw `AdminError`.
+/// docs/using/openapi.yaml. All methods throw `AdminError`.
 public struct ClusterAdmin: Sendable {
     let link: any ClusterLink
 

@@ -90,7 +90,7 @@ extension ClusterStatus {
         lines += nodes.filter(\.needsAttention).compactMap(\.remedy)
         if groups.contains(where: { $0.problems.first == "no majority" }) {
             lines.append(
-                "if these nodes are lost for good, skein recover saves what the others have: see docs/recovery.md"
+                "if these nodes are lost for good, skein recover saves what the others have: see docs/operating/recovery.md"
             )
         }
         if let scarceMachines {
@@ -137,7 +137,7 @@ extension ClusterStatus {
         }
     }
 
-    /// The schema `ClusterStatus` of docs/openapi.yaml.
+    /// The schema `ClusterStatus` of docs/using/openapi.yaml.
     public var json: JSON {
         let report: JSON = [
             "verdict": .string(verdict.rawValue), "summary": .string(summary),

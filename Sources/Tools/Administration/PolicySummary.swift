@@ -38,7 +38,7 @@ public struct PolicySummary: Sendable {
         return "policy: " + parts.joined(separator: "; ")
     }
 
-    /// The schema `Policy` of docs/openapi.yaml.
+    /// The schema `Policy` of docs/using/openapi.yaml.
     var json: JSON {
         [
             "survive": .string(survive), "leader_regions": JSON(leaderRegions),

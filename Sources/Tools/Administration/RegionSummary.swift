@@ -66,7 +66,7 @@ public struct RegionSummary: Sendable {
         return group.leader == nil ? "\(title) has no known leader" : nil
     }
 
-    /// The schema `Region` of docs/openapi.yaml.
+    /// The schema `Region` of docs/using/openapi.yaml.
     var json: JSON {
         [
             "name": .string(name), "nodes": JSON(nodes), "nodes_up": .integer(nodesUp),

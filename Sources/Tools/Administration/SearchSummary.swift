@@ -32,7 +32,7 @@ public struct SearchSummary: Sendable {
             "no memory for search indexes on \(stalled.joined(separator: ", ")): queries may get -OOM. Drop an index, or add memory"
     }
 
-    /// The schema `Search` of docs/openapi.yaml.
+    /// The schema `Search` of docs/using/openapi.yaml.
     var json: JSON {
         [
             "indexes": .integer(count), "bytes_max": .integer(bytesMax), "building": JSON(building),

@@ -38,7 +38,7 @@ public struct StandbySummary: Sendable {
             "the standby lags by \(lagMilliseconds / 1000) s. Check the primary's archive, and the follower's CPU time"
     }
 
-    /// The schema `Standby` of docs/openapi.yaml.
+    /// The schema `Standby` of docs/using/openapi.yaml.
     var json: JSON {
         [
             "url": .string(url), "state": .string(state), "node": JSON(node),

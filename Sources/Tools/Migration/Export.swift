@@ -24,7 +24,7 @@ public struct Export: ParsableCommand {
 
             With a URL and --cut-over, the server must follow a node with REPLICAOF. This stops the cluster's \
             writes, waits for the replica, compares all keys, and promotes it only if they are equal. \
-            docs/migrating.md has the details.
+            docs/using/migrating.md has the details.
 
             Exits with 0 when the file is complete and on the disk, or the replica is promoted; else with 1.
             """)

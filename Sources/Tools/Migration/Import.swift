@@ -16,7 +16,7 @@ public struct Import: ParsableCommand {
             With a URL, this follows the server as a replica; of a Redis Cluster, all its primaries. \
             Meanwhile the cluster serves reads and refuses other writers. When both sides are in sync, \
             press Enter or run it again with --cut-over: it compares all keys, stops the source's writes \
-            for good, and opens Skein for them. docs/migrating.md has the details.
+            for good, and opens Skein for them. docs/using/migrating.md has the details.
 
             An etcd is copied into an empty tenant, which serves no clients until the cut-over. Stop etcd's \
             clients yourself before that: the cut-over refuses while the source changes. It then raises etcd's NOSPACE \

@@ -9,7 +9,8 @@ public struct S3Location: Sendable {
     /// Errors do not quote the URL, in case somebody has put a credential into it.
     public init(_ url: String) throws(ObjectStoreError) {
         guard !url.contains("@") else {
-            throw ObjectStoreError("an S3 URL takes no credentials: see docs/object-storage.md")
+            throw ObjectStoreError(
+                "an S3 URL takes no credentials: see docs/operating/object-storage.md")
         }
         let parts = url.dropFirst("s3://".count)
             .split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)

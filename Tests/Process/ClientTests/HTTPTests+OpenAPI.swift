@@ -23,7 +23,8 @@ extension HTTPTests {
                 + " --config-file '\(tests)/schemathesis.toml' run --checks all --no-color"
                 // `scripts/test console` checks the others, on a cluster that they cannot take apart.
                 + " --include-tag keys --include-tag bulk --include-tag state"
-                + " --url http://127.0.0.1:\(http.port) '\(GatewayProcess.root)/docs/openapi.yaml'")
+                + " --url http://127.0.0.1:\(http.port) '\(GatewayProcess.root)/docs/using/openapi.yaml'"
+        )
         #expect(run.code == 0, "\(run.output)")
         #expect(run.output.contains("Tested: 18"), "\(run.output)")
     }

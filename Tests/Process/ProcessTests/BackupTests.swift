@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 extension ProcessTests {
-    /// `skein backup`, `skein backup verify` and `skein restore`, as docs/full-backups.md describes them.
+    /// `skein backup`, `skein backup verify` and `skein restore`, as docs/operating/full-backups.md describes them.
     @Suite struct Backups {
         private let folder = TestFolder()
         private var backups: URL { folder.url.appending(path: "backups") }

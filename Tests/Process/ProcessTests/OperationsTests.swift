@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 extension ProcessTests {
-    /// Procedures from `docs/operations.md` that no
+    /// Procedures from `docs/operating/operations.md` that no
     /// other suite covers, as an operator performs them.
     @Suite struct Operations {
         private func tool(_ arguments: String) throws -> (code: Int32, output: String) {

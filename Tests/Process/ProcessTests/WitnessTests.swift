@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 extension ProcessTests {
-    /// `witness yes`, as docs/scaling.md describes it.
+    /// `witness yes`, as docs/operating/scaling.md describes it.
     @Suite struct Witnesses {
         private let tool = URL(filePath: Binary.path).deletingLastPathComponent()
             .appending(path: "skein").path

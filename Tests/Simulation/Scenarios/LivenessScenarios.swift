@@ -3,7 +3,7 @@ internal import RESP
 
 @testable import Simulator
 
-/// Progress: S12, S13 and S17 of `docs/testing.md`.
+/// Progress: S12, S13 and S17 of `docs/developing/testing.md`.
 extension Scenario {
     static let livenessScenarios: [Scenario] = [
         Scenario(

@@ -18,14 +18,14 @@ FAULTS = os.environ["TEST_FAULTS"] == "1"
 
 
 def settings(application):
-    """Runs the example of docs/applications.md for the application with these nodes, and returns its names."""
-    with open(os.path.join(ROOT, "docs/applications.md"), encoding="utf-8") as file:
+    """Runs the example of docs/using/applications.md for the application with these nodes, and returns its names."""
+    with open(os.path.join(ROOT, "docs/using/applications.md"), encoding="utf-8") as file:
         text = file.read()
     names = {"__name__": application}
     for title in ("redis-py", application):
         example = re.search(r"\n## %s\n.*?```python\n(.*?)```" % re.escape(title), text, re.S).group(1)
         example = re.sub(r"\b700([123])\b", lambda port: str(PORTS[int(port.group(1)) - 1]), example)
-        exec(compile(example, "docs/applications.md, " + title, "exec"), names)
+        exec(compile(example, "docs/using/applications.md, " + title, "exec"), names)
     return names
 
 

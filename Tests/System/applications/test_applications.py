@@ -1,4 +1,4 @@
-"""Applications that keep their tasks, caches and locks in Redis (docs/applications.md). Each with_NAME.py is a program that uses one."""
+"""Applications that keep their tasks, caches and locks in Redis (docs/using/applications.md). Each with_NAME.py is a program that uses one."""
 
 import os
 import random

@@ -1,1 +1,1 @@
-"""The archive, recovery to a point in time and the standby, on real clusters; and the runbooks of docs/backups.md."""
+"""The archive, recovery to a point in time and the standby, on real clusters; and the runbooks of docs/operating/backups.md."""

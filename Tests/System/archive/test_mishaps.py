@@ -160,7 +160,7 @@ def test_time_with_an_offset(site):
 
 
 def test_way_out_of_a_damaged_manifest(site):
-    """Follows docs/archive.md."""
+    """Follows docs/operating/archive.md."""
     cluster, _ = single(site)
     client, manifests = site.client(cluster.port), []
     for _ in range(3):

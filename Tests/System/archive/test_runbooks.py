@@ -1,4 +1,4 @@
-"""Runs the commands of docs/backups.md as they are printed."""
+"""Runs the commands of docs/operating/backups.md as they are printed."""
 
 import os
 import re
@@ -17,7 +17,7 @@ class Runbook:
     """The code blocks of a section, in order. `places` maps the document's addresses and paths to those of the test."""
 
     def __init__(self, site, heading, members):
-        self.site, self.blocks = site, printed("backups.md", heading)
+        self.site, self.blocks = site, printed("operating/backups.md", heading)
         self.next_url = "file://" + site.path("next-archive")
         self.places = {"s3://backups/skein-2": self.next_url, "s3://backups/skein": site.storage.url, "/etc/skein": site.dir}
         self.use(members)

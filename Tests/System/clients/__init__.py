@@ -1,1 +1,1 @@
-"""Client libraries and the examples of docs/clients.md, run against a cluster."""
+"""Client libraries and the examples of docs/using/clients.md, run against a cluster."""

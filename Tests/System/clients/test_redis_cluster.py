@@ -46,13 +46,13 @@ def nodes(site, request):
 
 @pytest.fixture
 def page(nodes):
-    """Runs what docs/clients.md says of cluster mode, with these nodes' ports."""
-    with open(ROOT + "/docs/clients.md", encoding="utf-8") as file:
+    """Runs what docs/using/clients.md says of cluster mode, with these nodes' ports."""
+    with open(ROOT + "/docs/using/clients.md", encoding="utf-8") as file:
         text = file.read().split("\n## In cluster mode\n")[1].split("\n## ")[0]
     names = {}
     for example in re.findall(r"```python\n(.*?)```", text, re.S):
         example = re.sub(r"\b710([123])\b", lambda found: str(nodes.redirect + int(found.group(1)) - 1), example)
-        exec(compile(example, "docs/clients.md", "exec"), names)
+        exec(compile(example, "docs/using/clients.md", "exec"), names)
     return names
 
 

@@ -1,4 +1,4 @@
-"""Runs the examples of docs/clients.md for redis-py with a real cluster, and counts exactly while nodes are killed."""
+"""Runs the examples of docs/using/clients.md for redis-py with a real cluster, and counts exactly while nodes are killed."""
 
 import re
 import select
@@ -16,7 +16,7 @@ THREADS = 6
 
 def section(base):
     """The page's text about redis-py, with the ports of these nodes."""
-    with open(ROOT + "/docs/clients.md", encoding="utf-8") as file:
+    with open(ROOT + "/docs/using/clients.md", encoding="utf-8") as file:
         text = file.read().split("\n## Python: redis-py\n")[1].split("\n## ")[0]
     return re.sub(r"\b700([123])\b", lambda port: str(base + int(port.group(1)) - 1), text)
 
@@ -33,7 +33,7 @@ def page(nodes):
     examples = re.findall(r"```python\n(.*?)```", text, re.S)
     assert len(examples) == 6, "%d examples" % len(examples)
     for example in examples:
-        exec(compile(example, "docs/clients.md", "exec"), names)
+        exec(compile(example, "docs/using/clients.md", "exec"), names)
     node = names["cluster"].nodes[0]
     found = node.mget("record", "visits", "balance:grace", "user:barbara")
     assert found == ["42", "1", "10", "new"], found

@@ -153,10 +153,10 @@ def test_load(site):
 
 @slow
 def test_description(site):
-    """The routes do what docs/openapi.yaml says. One node cannot be removed or drained."""
+    """The routes do what docs/using/openapi.yaml says. One node cannot be removed or drained."""
     cluster = gateway_cluster(site, 1)
     here = os.path.dirname(__file__)
     output = run("env", "-C", site.dir, os.path.join(ROOT, ".build/schemathesis/bin/schemathesis"), "--config-file", here + "/schemathesis.toml", "run",
                  "--checks", "all", "--no-color", *[word for tag in ("admin", "console", "watch") for word in ("--include-tag", tag)],
-                 "--url", cluster.gateways[0].url, os.path.join(ROOT, "docs/openapi.yaml"))
+                 "--url", cluster.gateways[0].url, os.path.join(ROOT, "docs/using/openapi.yaml"))
     assert "Tested: 27" in output, output

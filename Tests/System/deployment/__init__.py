@@ -1,1 +1,1 @@
-"""Tests of the deployment files in conf (docs/deployment.md)."""
+"""Tests of the deployment files in conf (docs/operating/deployment.md)."""

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/tutorial.md as they are printed, with the Debian package, on four imitated machines. Each has its own
+"""Runs the commands of docs/operating/tutorial.md as they are printed, with the Debian package, on four imitated machines. Each has its own
 network, and its own changes to /etc, /usr and /var. Only ssh, scp, cron and systemd are replaced. Needs root or sudo."""
 
 import glob
@@ -99,7 +99,7 @@ def follow(_, work):
     run("ip", "link", "add", "switch", "up", "type", "bridge")
     machines = [boot(work, address) for address in [ADMIN, *NODES]]
     shutil.copy(*glob.glob("%s/*.deb" % work), work / ADMIN / "files")
-    blocks = [*re.findall(r"(?s)```sh\n(.*?)```", pathlib.Path(ROOT, "docs/tutorial.md").read_text()), CRON, CLAIMS]
+    blocks = [*re.findall(r"(?s)```sh\n(.*?)```", pathlib.Path(ROOT, "docs/operating/tutorial.md").read_text()), CRON, CLAIMS]
     (work / "script").write_text("".join(block + "echo NEXT BLOCK\n" for block in blocks))
     outputs = run("timeout", 550 * SLOWDOWN, "ssh", ADMIN, "exec bash -e", work / "script", code=None).split("NEXT BLOCK\n")
     for number, (block, output) in enumerate(zip(blocks, outputs), 1):

@@ -1,4 +1,4 @@
-"""The JSON commands in RESP2, on plain Python values. Written from docs/json.md, not from the server's code."""
+"""The JSON commands in RESP2, on plain Python values. Written from docs/using/json.md, not from the server's code."""
 
 import copy
 import json

@@ -1,4 +1,4 @@
-"""Random JSON paths, each with its text and its meaning according to docs/json-paths.md. Nothing here parses a path."""
+"""Random JSON paths, each with its text and its meaning according to docs/using/json-paths.md. Nothing here parses a path."""
 
 import collections
 import json

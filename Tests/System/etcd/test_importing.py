@@ -59,7 +59,7 @@ def state(client):
 
 
 def test_through_faults(site):
-    """The steps of docs/migrating.md, while the source restarts and compacts, and the importer's node is killed."""
+    """The steps of docs/using/migrating.md, while the source restarts and compacts, and the importer's node is killed."""
     # This limit also makes etcd divide the events of a large revision into fragments.
     source, = site.reference(1, "--max-request-bytes", "250000")
     members = site.cluster(3)

@@ -1,4 +1,4 @@
-"""An unmodified kube-apiserver, set up by docs/etcd.md, while Skein's leaders are killed and its group splits."""
+"""An unmodified kube-apiserver, set up by docs/using/etcd.md, while Skein's leaders are killed and its group splits."""
 
 import contextlib
 import http.client

@@ -1,4 +1,4 @@
-"""Follows docs/etcd.md. Its sections on Kubernetes and Patroni are followed by the modules with those names."""
+"""Follows docs/using/etcd.md. Its sections on Kubernetes and Patroni are followed by the modules with those names."""
 
 import os
 import re
@@ -19,7 +19,7 @@ class Manual:
 
     @staticmethod
     def blocks(heading):
-        return printed("etcd.md", heading)
+        return printed("using/etcd.md", heading)
 
     def localized(self, text):
         def address(match):

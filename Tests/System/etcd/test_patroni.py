@@ -1,4 +1,4 @@
-"""Patroni with two PostgreSQL servers, set up by docs/etcd.md."""
+"""Patroni with two PostgreSQL servers, set up by docs/using/etcd.md."""
 
 import contextlib
 import glob

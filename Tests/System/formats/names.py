@@ -44,7 +44,7 @@ def current(client):
     names["command"] = {name.decode() for name in client("COMMAND LIST") if name.startswith(b"skein.") and b"|" not in name}
     names["metric"] = metrics()
     # schemathesis compares this description with the gateway.
-    for path in paths("docs/openapi.yaml"):
+    for path in paths("docs/using/openapi.yaml"):
         if path[0] == "paths" and len(path) == 3 and path[2] != "parameters" and path[1] != "/api/session":
             names["HTTP " + path[2].upper()].add(path[1])
     for path in paths("conf/kubernetes/operator.yaml"):

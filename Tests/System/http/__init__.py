@@ -1,1 +1,1 @@
-"""The HTTP gateway. hooks.py and schemathesis.toml configure the test of docs/openapi.yaml."""
+"""The HTTP gateway. hooks.py and schemathesis.toml configure the test of docs/using/openapi.yaml."""

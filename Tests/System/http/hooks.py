@@ -1,4 +1,4 @@
-"""What schemathesis has to know to ask the gateway by docs/openapi.yaml: see HTTPTests+OpenAPI.swift."""
+"""What schemathesis has to know to ask the gateway by docs/using/openapi.yaml: see HTTPTests+OpenAPI.swift."""
 
 import base64
 import json

@@ -27,8 +27,8 @@ class Release:
         self.site.kubectl("rollout", "status", "--timeout=%ds" % LIMIT_SECONDS, "statefulset/skein")
 
     def follow(self, text):
-        """Runs the block of docs/deployment.md that contains the text, with kubectl in place of Helm."""
-        step, = (block for block in printed("deployment.md", "Kubernetes") if text in block)
+        """Runs the block of docs/operating/deployment.md that contains the text, with kubectl in place of Helm."""
+        step, = (block for block in printed("operating/deployment.md", "Kubernetes") if text in block)
         step = step.replace("helm upgrade skein conf/helm/skein --reuse-values --set replicaCount", "kubectl scale statefulset skein --replicas")
         run("sh", "-ec", step.replace("NAMESPACE", self.site.namespace), env=self.site.env)
         self.await_rollout()
@@ -53,7 +53,7 @@ def test_scaling(site):
 
 @slow
 def test_losing_all_volumes(site):
-    """Founders start an empty cluster, until the step that docs/deployment.md prescribes."""
+    """Founders start an empty cluster, until the step that docs/operating/deployment.md prescribes."""
     def replies(*command):
         return [site.exec(pod, "redis-cli", *command, code=None).strip() for pod in PODS]
 

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/kubernetes.md as they are printed. The short form ends with a cluster that has backups."""
+"""Runs the commands of docs/operating/kubernetes.md as they are printed. The short form ends with a cluster that has backups."""
 
 import os
 import pathlib
@@ -17,7 +17,7 @@ from .network import HOST
 from .operators import NAME, install, manifest
 from .support import wait
 
-DOCUMENT = "kubernetes.md"
+DOCUMENT = "operating/kubernetes.md"
 API_SERVER_SECTION = "A store for kube-apiserver"
 
 

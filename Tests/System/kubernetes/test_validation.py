@@ -91,7 +91,7 @@ def test_documented_fields(site):
     install(site)
     spec = create(site, "db", {})["spec"]
     assert [spec["replicas"], spec["storage"], spec["secrets"]] == [3, {"size": "10Gi", "whenDeleted": "Retain"}, {"passwordGraceSeconds": 300}]
-    table = pathlib.Path(ROOT, "docs/kubernetes-reference.md").read_text().split("\n## Fields\n")[1].split("\n## ")[0]
+    table = pathlib.Path(ROOT, "docs/operating/kubernetes-reference.md").read_text().split("\n## Fields\n")[1].split("\n## ")[0]
     documented = {name for cell in re.findall(r"(?m)^\| ([^|]*)", table) for name in re.findall("`(.*?)`", cell)}
     schema = manifest()["CustomResourceDefinition"]["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     fields = set()

@@ -142,7 +142,7 @@ def cut_over(site, url, port):
 
 @with_references(*ALL, slow=["redis7", "valkey9"])
 def test_live(site, reference):
-    """The steps of docs/migrating.md, while the importer and the leader are killed. Then the way back."""
+    """The steps of docs/using/migrating.md, while the importer and the leader are killed. Then the way back."""
     options = {"fields_expire": reference != "redis7"}
     source, skein = site.redis(reference), site.skein(3, "initial-groups %d" % (1 if reference == "redis8" else 4))
     fill(source.port, **options)
@@ -200,11 +200,11 @@ def test_refused_library(site):
 
 
 def test_least_permissions(site):
-    """The user of docs/migrating.md is enough, and a lesser one is refused before anything is copied. PFCOUNT is in the
+    """The user of docs/using/migrating.md is enough, and a lesser one is refused before anything is copied. PFCOUNT is in the
     stream, and a worker that was blocked in Skein takes no job. The cut-over releases those that wait on the source."""
     source, skein = site.redis("redis7"), site.skein(1)
     theirs, ours, worker = site.client(source.port), site.client(skein.base), site.client(skein.base)
-    with open(os.path.join(ROOT, "docs/migrating.md")) as document:
+    with open(os.path.join(ROOT, "docs/using/migrating.md")) as document:
         rules = re.search("^ACL SETUSER importer .*", document.read(), re.M)[0]
     url = "redis://importer:PASSWORD@127.0.0.1:%d" % source.port
     theirs(rules + " -dump -exists")
@@ -400,8 +400,8 @@ def test_directory_of_redis(site):
 
 
 def test_guide():
-    """docs/migrating.md names only options that exist."""
-    with open(os.path.join(ROOT, "docs/migrating.md")) as document:
+    """docs/using/migrating.md names only options that exist."""
+    with open(os.path.join(ROOT, "docs/using/migrating.md")) as document:
         text = document.read()
     for command in "import", "export":
         known = run(TOOL, command, "--help")

@@ -1,4 +1,4 @@
-"""Random queries, evaluated by brute force as docs/search-queries.md describes.
+"""Random queries, evaluated by brute force as docs/using/search-queries.md describes.
 
 A clause is its text and its matches: a map from keys to the numbers whose sum is the BM25STD score."""
 

@@ -1,4 +1,4 @@
-"""Runs the examples of docs/search-libraries.md, each in a process of its own, through a follower of three nodes."""
+"""Runs the examples of docs/using/search-libraries.md, each in a process of its own, through a follower of three nodes."""
 
 import pathlib
 import re
@@ -16,7 +16,7 @@ LIBRARIES = ["redis-py", "redis-om", "RedisVL", "LangGraph", "LangChain", "Llama
 @variants("groups", [1, 16])
 def test_examples(site, groups):
     url, failures = follower_url(three_nodes(site, groups)), []
-    page = pathlib.Path(ROOT, "docs/search-libraries.md").read_text().replace("redis://localhost:6379", url)
+    page = pathlib.Path(ROOT, "docs/using/search-libraries.md").read_text().replace("redis://localhost:6379", url)
     sections = {section.split("\n")[0]: re.findall(r"```python\n(.*?)```", section, re.S) for section in page.split("\n## ")[1:]}
     assert [title for title in sections if sections[title]] == LIBRARIES
     # mem0's RedisVL would download NLTK's stopwords.

@@ -1,4 +1,4 @@
-"""Skein returns what Redis Stack 7.4.1 returned for the same commands. docs/testing.md explains how to record them again."""
+"""Skein returns what Redis Stack 7.4.1 returned for the same commands. docs/developing/testing.md explains how to record them again."""
 
 from Tests.Tools.differential.modules.main import replay
 from ..harness.marks import variants

@@ -1,4 +1,4 @@
-"""A cluster that is set up by the checklist of docs/production.md, for the tests of any tool."""
+"""A cluster that is set up by the checklist of docs/operating/production.md, for the tests of any tool."""
 
 import base64
 import json
@@ -29,7 +29,7 @@ class Production:
 
     def __init__(self, site, count=3, *lines, gateway=False, start=True):
         self.site = site = Site(site.dir, site.cleanup)
-        secrets, self.directories, directives, tokens, self.check = printed("production.md", "Steps")
+        secrets, self.directories, directives, tokens, self.check = printed("operating/production.md", "Steps")
         self.authority = site.authority()
         for source, name in zip(self.authority.issue("node"), ("node.crt", "node.key")):
             os.rename(source, site.path(name))

@@ -31,8 +31,8 @@ def test_production(site):
 
 
 def test_systemd_example(site):
-    """The commands and directives of docs/deployment.md, without systemd."""
-    commands, directives = printed("deployment.md", "systemd")[:2]
+    """The commands and directives of docs/operating/deployment.md, without systemd."""
+    commands, directives = printed("operating/deployment.md", "systemd")[:2]
     local = lambda text: text.replace("/etc/skein", site.path("etc")).replace("skein:skein", str(os.getuid()))
     script = [line for line in local(commands).splitlines() if not re.match("scripts/build|useradd|.*/etc/systemd", line)]
     run("sh", "-ec", "\n".join(["cd " + ROOT, *script]), env={"PATH": os.path.dirname(TOOL) + ":" + os.environ["PATH"]})
@@ -48,12 +48,12 @@ def test_systemd_example(site):
 
 
 def test_scheduled_backups(site):
-    """The cron job and the systemd service of docs/full-backups.md, with no more environment than these give."""
+    """The cron job and the systemd service of docs/operating/full-backups.md, with no more environment than these give."""
     cluster = Production(site)
     node = cluster.members[0]
     cluster.client().ok("SET", "key", "value")
     cron, service, _ = (text.replace("10.0.0.1:6379", "localhost:%d" % node.tls)
-                        for text in printed("full-backups.md", "Scheduling backups"))
+                        for text in printed("operating/full-backups.md", "Scheduling backups"))
     *variables, job = cluster.localized(cron).splitlines()
     user, command = job.split(None, 6)[5:]
     assert user == "skein" and "User=skein" in service and "%" not in cron + service

@@ -8,7 +8,7 @@ import types
 from ..harness import ROOT, TOOL, run, wait
 from .production import Production
 
-# The operation as docs/openapi.yaml names it, the request's body, and what must hold for the reply, or for the message of a
+# The operation as docs/using/openapi.yaml names it, the request's body, and what must hold for the reply, or for the message of a
 # change once it is done. They run in this order, for each kind of login. `{name}` is replaced as `every_endpoint` says.
 ENDPOINTS = [
     ("GET status", None, lambda reply: len(reply["nodes"]) == 3),
@@ -37,7 +37,7 @@ ENDPOINTS = [
 
 
 def documented():
-    with open(os.path.join(ROOT, "docs/openapi.yaml")) as file:
+    with open(os.path.join(ROOT, "docs/using/openapi.yaml")) as file:
         paths = re.findall(r"(?m)^  /api/admin/(\S+):\n((?:   .*\n)*)", file.read())
     return {"%s %s" % (method.upper(), path) for path, text in paths for method in re.findall(r"(?m)^    (get|post|put|patch|delete):", text)}
 

@@ -37,7 +37,7 @@ class Requests:
 
     def __init__(self, seed, algorithm):
         self.rng, self.algorithm = random.Random(seed), algorithm.encode()
-        with open(os.path.join(ROOT, "docs/openapi.yaml"), "rb") as file:
+        with open(os.path.join(ROOT, "docs/using/openapi.yaml"), "rb") as file:
             self.routes = [(method.upper(), path) for path, text in re.findall(rb"(?m)^  (/\S+):\n((?:   .*\n)*)", file.read())
                            for method in re.findall(rb"(?m)^    (get|post|put|patch|delete):", text)] + [(b"GET", b"/"), (b"GET", b"/console/{file}")]
 

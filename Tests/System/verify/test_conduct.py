@@ -64,7 +64,7 @@ def test_faults_without_the_first_node(site):
 
 
 def test_only_its_prefix_also_when_interrupted(site):
-    """As the user of docs/verify.md, who may touch no other key, while a node is killed."""
+    """As the user of docs/operating/verify.md, who may touch no other key, while a node is killed."""
     skein = site.skein(3, "initial-groups 4")
     client = site.client(skein.base)
     others = [b"skein:verify:other:register:0", b"register:0", b"queue:0"]

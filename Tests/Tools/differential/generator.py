@@ -387,7 +387,7 @@ def random_pick(generator, rng):
 
 def transaction(generator, rng):
     """Omits commands that Skein does not queue
-    (docs/compatibility.md), and expired keys that still count."""
+    (docs/using/compatibility.md), and expired keys that still count."""
     queued = [generator.command(pick(rng, ("connection", None, None))) for _ in range(between(rng, 0, 6))]
     queued = [argv for argv in queued if argv and argv[0].upper() != b"HELLO" and not leaves_dead_key(argv)
               and not is_sort(argv) and not logs_in(argv)]

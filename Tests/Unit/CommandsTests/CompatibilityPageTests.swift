@@ -4,11 +4,12 @@ import Testing
 
 @testable import Commands
 
-/// `docs/compatibility.md` says of every command of redis-server 7.0 whether it exists here.
+/// `docs/using/compatibility.md` says of every command of redis-server 7.0 whether it exists here.
 @Suite struct CompatibilityPageTests {
     @Test func `the page and the command table agree`() throws {
         let page = try String(
-            contentsOf: repositoryRoot.appending(path: "docs/compatibility.md"), encoding: .utf8)
+            contentsOf: repositoryRoot.appending(path: "docs/using/compatibility.md"),
+            encoding: .utf8)
         var seen: Set<String> = []
         for line in page.split(separator: "\n") where line.hasPrefix("| ") {
             let cells = line.split(separator: "|", omittingEmptySubsequences: false)

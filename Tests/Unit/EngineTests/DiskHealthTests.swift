@@ -12,7 +12,7 @@ import Testing
 
 /// Nodes that are impaired but not dead, and what the status says about them.
 @Suite struct DiskHealthTests {
-    /// As docs/operations.md states it.
+    /// As docs/operating/operations.md states it.
     private static let detectionSeconds = 15
 
     private func setSyncTime(of node: ClusterNode, milliseconds: Int64) {

@@ -1,4 +1,4 @@
-# Install one operator per Kubernetes cluster: it serves all namespaces. See docs/kubernetes.md.
+# Install one operator per Kubernetes cluster: it serves all namespaces. See docs/operating/kubernetes.md.
 
 image:
   # Build it with conf/docker/Dockerfile, and push it to a registry that the cluster can reach.

@@ -13,7 +13,7 @@ nameOverride: ""
 fullnameOverride: ""
 
 # The nodes that found the cluster: 3 survive the loss of one, 5 the loss of two. To change it later, see "Kubernetes"
-# in docs/deployment.md: a node must be added to the cluster, and removed from it, by a command.
+# in docs/operating/deployment.md: a node must be added to the cluster, and removed from it, by a command.
 replicaCount: 3
 
 # Set this to true as soon as all nodes have been ready once. DANGER: until then, nodes that all lose their volumes
@@ -34,7 +34,7 @@ clusterSecret:
 # For certificates, an aclfile or an encryption key that skeinConfig names.
 extraVolumes: []
 extraVolumeMounts: []
-# An archive in S3 takes the AWS_* variables (docs/object-storage.md).
+# An archive in S3 takes the AWS_* variables (docs/operating/object-storage.md).
 extraEnv: []
 
 serviceAccount:
@@ -50,7 +50,7 @@ service:
 # For HTTP and for Prometheus (/metrics). 0 for none.
 httpPort: 8081
 
-# The tenants of the etcd API, each with its port (docs/etcd.md).
+# The tenants of the etcd API, each with its port (docs/using/etcd.md).
 etcdPorts: {}
 #  default: 2379
 

@@ -1,7 +1,7 @@
 internal import Bytes
 public import Store
 
-// The one place where commands report changes to the types in this folder; docs/architecture.md compares their guarantees.
+// The one place where commands report changes to the types in this folder; docs/developing/architecture.md compares their guarantees.
 //
 // Handlers note each event where Redis does. WATCH relies on that: a command that changes a key's value or expiry
 // must call `note` or `noteChange`. While nobody listens that costs four comparisons.

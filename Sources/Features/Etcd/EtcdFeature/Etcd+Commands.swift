@@ -5,7 +5,7 @@ internal import Slots
 public import Store
 internal import Tenants
 
-/// `SKEIN.ETCD`, into which the etcd front end translates its calls. `docs/etcd-commands.md` specifies it.
+/// `SKEIN.ETCD`, into which the etcd front end translates its calls. `docs/developing/etcd-commands.md` specifies it.
 public enum Etcd: NodeFeature {
     public static var parts: [any StatePart] { [TenantTable()] }
     public static func makeService() -> any NodeService { EtcdService() }

@@ -11,7 +11,7 @@ internal import Settings
 internal import Slots
 internal import Tenants
 
-/// The commands that the client's node serves, and those that tell the etcd front end about the cluster: see docs/etcd-commands.md.
+/// The commands that the client's node serves, and those that tell the etcd front end about the cluster: see docs/developing/etcd-commands.md.
 final class EtcdService: NodeService {
     enum Command: UInt8 { case rights, list, snapshot }
 

@@ -3,7 +3,7 @@ internal import Protos
 internal import RPC
 internal import Skein
 
-/// The elements of an array in a reply. Throws where they are not as `docs/etcd-commands.md` says.
+/// The elements of an array in a reply. Throws where they are not as `docs/developing/etcd-commands.md` says.
 struct Fields {
     let all: [Reply]
 

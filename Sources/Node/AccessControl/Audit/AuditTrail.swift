@@ -5,7 +5,7 @@ public import NodeCore
 public import RESP
 internal import Settings
 
-/// Composes the lines of the audit log: docs/security.md describes them.
+/// Composes the lines of the audit log: docs/operating/security.md describes them.
 public struct AuditTrail {
     private static let wordsMax = 64
     private static let wordBytesMax = 256

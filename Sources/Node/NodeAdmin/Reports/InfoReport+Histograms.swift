@@ -9,7 +9,7 @@ internal import Replication
 internal import Tiering
 
 /// INFO histograms: latency buckets for monitoring systems, which can aggregate counts across nodes but not
-/// percentiles. docs/monitoring.md explains each histogram.
+/// percentiles. docs/operating/monitoring.md explains each histogram.
 ///
 ///     read_usec:count=3,sum=95,4.096=0,8.192=1, ... 17179869.184=3
 ///

@@ -150,7 +150,7 @@ struct Dispatcher: ~Copyable {
         return step
     }
 
-    /// Takes one request through the stages that `docs/architecture.md` describes under "The dispatch". Each stage
+    /// Takes one request through the stages that `docs/developing/architecture.md` describes under "The dispatch". Each stage
     /// finishes the command or passes it on.
     private mutating func executeOne(
         _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,

@@ -5,7 +5,7 @@ import Hummingbird
 import JSONCoding
 import Skein
 
-/// `/api/admin/`: `ClusterAdmin` over HTTP, with the caller's login. docs/openapi.yaml describes the requests.
+/// `/api/admin/`: `ClusterAdmin` over HTTP, with the caller's login. docs/using/openapi.yaml describes the requests.
 struct AdminRoutes: Sendable {
     let clients: Clients
     let backups: BackupTool

@@ -73,7 +73,7 @@ struct TenantSummary: Sendable {
         if rank(numbers) > rank(replica) { replica = numbers }
     }
 
-    /// The schema `Tenant` of docs/openapi.yaml.
+    /// The schema `Tenant` of docs/using/openapi.yaml.
     var json: JSON {
         let own: JSON = [
             "name": .string(name), "group": .integer(group), "endpoints": JSON(endpoints),

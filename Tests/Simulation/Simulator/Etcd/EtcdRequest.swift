@@ -13,7 +13,7 @@ struct EtcdRange {
     }
 }
 
-/// A transaction of SKEIN.ETCD. `docs/etcd-commands.md` explains the flags.
+/// A transaction of SKEIN.ETCD. `docs/developing/etcd-commands.md` explains the flags.
 struct EtcdTransaction {
     struct Comparison {
         enum Field: String, CaseIterable { case version, create, mod, value, lease }

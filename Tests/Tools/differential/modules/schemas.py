@@ -1,4 +1,4 @@
-"""Random indexes and their documents. docs/search-compatibility.md lists what the generators avoid, and why."""
+"""Random indexes and their documents. docs/using/search-compatibility.md lists what the generators avoid, and why."""
 
 import dataclasses
 import json

@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// Parses the query language by precedence climbing. `docs/search-queries.md` describes it.
+/// Parses the query language by precedence climbing. `docs/using/search-queries.md` describes it.
 ///
 ///     query      = expression [ "=>" "[" KNN ... "]" [attributes] ]
 ///     expression = operand { ["|"] operand }
