@@ -238,6 +238,9 @@ extension Engine {
         context.clientMemory.renew(peerReplyBytes: peers.longReplyBytes + router.partialReplyBytes)
         guard !router.routes.due.isEmpty || !groups.replicas.due.isEmpty else { return }
         let backpressure = groups.writeBackpressure(context)
+        if context.capacity.memory.softBytes != nil {
+            context.capacity.memory.divideSoftBytes(among: writingGroupCount)
+        }
         groups.beginEndOfTurn()
         for group in router.routes.due {
             if groups.replicas.contains(group) {
@@ -248,6 +251,16 @@ extension Engine {
         }
         for group in groups.replicas.due { endTurn(of: group, backpressure) }
         clients.noteRequeued(&router)
+    }
+
+    /// The groups with a replica here that have writes waiting to be proposed or applied.
+    private var writingGroupCount: Int {
+        let replicated = groups.replicas.due.count { groups.replicas[$0].hasWritesInFlight }
+        return replicated
+            + router.routes.due.count {
+                router.routes[$0].writesOutstanding > 0 && groups.replicas.contains($0)
+                    && !groups.replicas[$0].hasWritesInFlight
+            }
     }
 
     private mutating func route(_ group: GroupID, _ backpressure: WriteBackpressure) {

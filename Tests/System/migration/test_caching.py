@@ -4,8 +4,8 @@ import os
 import signal
 import time
 
-from ..harness import ROOT, run, wait
-from ..harness.resp import Error
+from ..harness import ROOT, parallel, run, wait
+from ..harness.resp import Error, info
 
 VALUE = "v" * 1000
 LIMIT = 4 << 20
@@ -37,6 +37,26 @@ def test_policies(site):
         hot, lasting = count(client, "hot"), count(client, "lasting")
         assert (hot < 170 if "random" in policy else hot > 190) and (lasting == 300) == policy.startswith("volatile"), (policy, hot, lasting)
     assert int(client.info("stats")["evicted_keys"]) > 10000
+
+
+def test_one_group_may_use_the_free_memory(site):
+    """Commands that allocate more than their arguments are charged to their group's share of `maxmemory`."""
+    def allocate(client, keys):
+        return sum(not isinstance(reply, Error) for reply in client.many([["SETBIT", key, 8_000_000, 1] for key in keys]))
+    for count in 1, 3:
+        skein = site.skein(count, "initial-groups 16", "maxmemory 30mb")
+        for port in skein.ports:
+            client = site.client(port)
+            assert allocate(client, ["{tag}%d" % number for number in range(15)]) == 15
+            assert client("FLUSHALL") == "OK"
+            wait(lambda: all(int(info(each, "memory")["used_memory_dataset"]) < 1 << 20 for each in skein.ports), "the memory is free")
+        assert allocate(client, ["{tag}%d" % number for number in range(200)]) < 40
+        assert client("FLUSHALL") == "OK"
+        clients = [site.client(skein.ports[number % count]) for number in range(16)]
+        accepted = parallel(lambda at: allocate(clients[at], ["{%d}%d" % (at, number) for number in range(40)]), range(16))
+        print("measured: 16 pipelines at once on %d nodes allocated %d MB of 30" % (count, sum(accepted)))
+        assert sum(accepted) < 150
+        skein.stop(keep_files=True)
 
 
 def test_restart_evicts_nothing(site):

@@ -29,7 +29,7 @@ public struct MemoryShare: Equatable, Sendable {
     /// More than any machine has, and far from overflow.
     public static let unlimited = 1 << 50
 
-    public let soft: Int
+    public var soft: Int
     public let hard: Int
     /// Not divided among the groups, so that each can hold a large value. Nil if no node has a `maxmemory`.
     public let overshoot: Int?

@@ -241,6 +241,11 @@ public struct Replica: ~Copyable {
             && state.context.derivedState?.isIdle != false && core.isIdle
     }
 
+    /// Whether commands wait to be proposed, or entries to be applied.
+    public var hasWritesInFlight: Bool {
+        proposer.pendingBytes > 0 || core.lastIndex > state.applied
+    }
+
     /// Whether step 2 of a turn would do nothing after `endTurn`.
     public var isSettled: Bool {
         !effects.commitAdvanced && !effects.overtaken && state.context.events == nil && isIdle

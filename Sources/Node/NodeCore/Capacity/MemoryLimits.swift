@@ -30,6 +30,9 @@ public struct MemoryLimits {
     /// Each group's memory budget; nil if nothing limits memory.
     public private(set) var share: MemoryShare?
 
+    /// The bytes that all groups together may add before `maxmemory` is reached; nil if this node has no such limit.
+    public private(set) var softBytes: Int?
+
     /// The bytes that this node's tenant groups may take together; nil if the cluster has none, or nothing limits them.
     public private(set) var tenantBytesMax: Int?
     /// The tenant groups that must refuse new data.
@@ -148,12 +151,19 @@ public struct MemoryLimits {
         isExceeded = isBeyondMaxMemory || freeBytes ?? 0 < 0
         guard freeBytes != nil || belowMaxMemory != nil else { return }
         let groups = max(1, groups)
+        softBytes = belowMaxMemory
         // The hard limit is half of the free memory, because a value may briefly exist twice: as a result and in its
         // key, or during a script's speculative execution.
         share = MemoryShare(
             soft: belowMaxMemory.map { $0 / groups } ?? MemoryShare.unlimited,
             hard: freeBytes.map { $0 / 2 / groups } ?? MemoryShare.unlimited,
             overshoot: overshootBytes, tenants: divideAmongTenants())
+    }
+
+    /// Divides `softBytes` anew, among only the groups that have writes in flight. Otherwise a pipeline in one of many groups would
+    /// get -OOM on an empty node. Groups that start one after the other can exceed `maxmemory` together, but never the hard limit.
+    public mutating func divideSoftBytes(among writingGroups: Int) {
+        if let softBytes { share?.soft = softBytes / max(1, writingGroups) }
     }
 
     /// By how much the keys may grow before a limit matters, such as that at which eviction begins.
