@@ -263,9 +263,9 @@ public struct Clients: ~Copyable {
 
     mutating func endPause() {
         dispatcher.pause = ClientPause()
-        for index in sessions.openIndices where sessions[index].input.isParsed {
-            sessions.markReady(index)
-        }
+        let waiting = sessions.openIndices.filter { sessions[$0].input.isParsed }
+            .map { (exchange(&sessions[$0].input.postponedAt, with: .distantFuture), $0) }
+        for (_, index) in waiting.sorted(by: <) { sessions.markReady(index) }
     }
 
     // MARK: Turns

@@ -15,7 +15,8 @@ internal import Settings
 /// 2. An invalidation that overtakes the reply to a read is repeated behind it, because that reply may be older than the change.
 /// 3. Clients drop all keys when the changes have a gap, when the table is full, and whenever `ChangeFollower` has had no proof
 ///    of freshness for `tracking-max-staleness`.
-/// 4. A write through this node invalidates its keys as it is sent, so that a client reads its own writes.
+/// 4. A write through this node invalidates its keys as it is sent, so that a client reads its own writes. A script counts
+///    as writing the keys that it declares.
 ///
 /// As in Redis, databases are not told apart.
 public struct Tracker {
@@ -113,8 +114,11 @@ public struct Tracker {
         // The name of a namespace is not a key, nor is a cursor.
         guard !spec.hasOwnNamespace else { return }
         if case .everyGroup(.scan) = spec.scope { return }
+        if case .everyGroup(.flush) = spec.scope {
+            for client in clients where client.options.mode != .broadcast { dropAll(of: client) }
+        }
         let isRead = spec.flags.contains(.readonly)
-        if spec.isWrite, !isRead, !spec.runsScript, !readers.isEmpty {
+        if spec.isWrite, !isRead, !readers.isEmpty {
             let writer = client?.writer ?? 0
             spec.forEachKeyUse(of: request) {
                 if !$1.contains(.ro) { invalidate(request[$0], by: writer) }

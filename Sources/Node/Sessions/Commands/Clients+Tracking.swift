@@ -49,7 +49,7 @@ extension Clients {
         return reply(index, nil, &context)
     }
 
-    /// Shows the tracker the commands of a transaction that has begun, and ends the effect of CLIENT CACHING.
+    /// Shows the tracker a flush or the commands of a transaction that has begun, and ends the effect of CLIENT CACHING.
     mutating func track(_ index: Int, _ command: Command, _ step: NodeCommandStep) {
         if case .started = step, sessions[index].transaction == nil,
             let transaction = command.transaction
@@ -63,6 +63,11 @@ extension Clients {
                 }
                 dispatcher.consumers.tracker.note(request, spec, of: client, nextTicket: ticket)
             }
+        }
+        if case .started = step, case .everyGroup(.flush) = command.spec.scope {
+            dispatcher.consumers.tracker.note(
+                PackedRequest(command.request.arguments).request, command.spec, of: nil,
+                nextTicket: 0)
         }
         if case .node(.client) = command.spec.scope { return }
         if sessions[index].transaction == nil { sessions[index].tracking?.isExcepted = false }

@@ -1,5 +1,6 @@
 internal import Access
 internal import AccessControl
+internal import Bytes
 internal import Commands
 internal import NodeCore
 internal import RESP
@@ -106,6 +107,7 @@ extension Dispatcher {
                     && specs.contains(where: { $0.hasEffect && !$0.flags.contains(.readonly) })
         {
             session.input.isPostponed = true
+            session.input.postponedAt = min(session.input.postponedAt, context.now.boot)
             return .wait
         }
         // As on a replica of Redis, a script fails only when it tries to write.

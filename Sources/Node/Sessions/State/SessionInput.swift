@@ -11,6 +11,8 @@ struct SessionInput: ~Copyable {
     var isParsed = false
     /// That request waits for the end of CLIENT PAUSE.
     var isPostponed = false
+    /// When the current pause first held a command. Clients resume in this order.
+    var postponedAt = Instant.distantFuture
     /// That request waits for the `LoopShare`.
     var awaitsLoop = false
     var search = WriteSearch()
