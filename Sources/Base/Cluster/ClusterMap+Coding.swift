@@ -24,14 +24,19 @@ extension ClusterMap {
     /// The first byte of the encoding.
     public static let formatVersion: UInt8 = 7
 
-    /// The map must fit one frame and one record of a node. A change that would exceed this has no effect.
-    static let encodedBytesMax = 60_000
+    /// Without large users, the map must fit one frame and one log entry. A change that would exceed this has no effect.
+    private static let baseBytesMax = 60_000
+    /// The limit on a whole map, with the users and a draft of them.
+    public static let encodedBytesMax = baseBytesMax + 2 * ClusterSettings.usersBytesMax
 
-    /// Whether nodes can store the map, and tell it each other.
+    /// Whether nodes can store the map, and send it to each other.
     var fits: Bool {
         var bytes = ByteBuffer()
         encode(into: &bytes)
-        return bytes.count <= Self.encodedBytesMax
+        let exempt =
+            clusterVersion < ClusterSettings.largeUsersSince ? [] : ClusterSettings.usersKeys
+        return exempt.reduce(bytes.count) { $0 - (settings.values[$1]?.count ?? 0) }
+            <= Self.baseBytesMax
     }
 
     /// Appends the bytes of the map.

@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// What must be equal on all nodes: the cluster-wide directives that were ever set, and the ACL users. Values are opaque here.
+/// The values that must be equal on all nodes: the cluster-wide directives that were ever set, and the ACL users. Values are opaque here.
 public struct ClusterSettings: Equatable, Sendable {
     /// Sets some values, provided that the settings are still at the version from which they were computed.
     public struct Change: Equatable, Sendable {
@@ -8,27 +8,34 @@ public struct ClusterSettings: Equatable, Sendable {
         /// Random; by this the proposer recognizes that its change was the one that took effect.
         public let token: UInt64
         public let values: [String: [UInt8]]
+        public let usersEdit: UsersEdit?
 
-        public init(base: UInt64, token: UInt64, values: [String: [UInt8]]) {
+        public init(
+            base: UInt64, token: UInt64, values: [String: [UInt8]], usersEdit: UsersEdit? = nil
+        ) {
             self.base = base
             self.token = token
             self.values = values
+            self.usersEdit = usersEdit
         }
 
         func encode(into buffer: inout ByteBuffer) {
             buffer.append(varint: base)
             buffer.append(littleEndian: token)
             ClusterSettings.encode(values, into: &buffer)
+            usersEdit?.encode(into: &buffer)
         }
 
-        init(from reader: inout ByteReader) throws(DecodeError) {
+        init(from reader: inout ByteReader, editsUsers: Bool) throws(DecodeError) {
             base = try reader.readVarint()
             token = try reader.read()
             values = try ClusterSettings.values(from: &reader)
+            usersEdit = editsUsers ? try UsersEdit(from: &reader) : nil
         }
     }
 
-    /// Names and values together. They share the map's 60,000 bytes with the groups, and must not keep those from splitting.
+    /// The limit on names and values together. They share the map's 60,000 bytes with the groups, and must not keep those from
+    /// splitting. From `largeUsersSince` on, the users have their own limit instead.
     public static let bytesMax = 32_000
     /// How many of the latest changes can be recognized by their tokens.
     public static let tokensMax = 32
@@ -41,13 +48,20 @@ public struct ClusterSettings: Equatable, Sendable {
 
     public init(_ values: [String: [UInt8]] = [:]) { self.values = values }
 
-    /// Nil if the change is outdated, or the result would exceed `bytesMax`.
-    public func applying(_ change: Change) -> ClusterSettings? {
+    /// Nil if the change is outdated, or the result would exceed a limit.
+    public func applying(_ change: Change, clusterVersion: UInt32) -> ClusterSettings? {
+        guard change.base == version else { return nil }
         var next = self
         next.version += 1
         next.tokens = tokens.suffix(Self.tokensMax - 1) + [change.token]
         next.values.merge(change.values) { $1 }
-        return change.base == version && next.fits ? next : nil
+        next.values[Self.usersDraftKey] = nil
+        if let edit = change.usersEdit {
+            guard clusterVersion >= Self.largeUsersSince, let (name, value) = edit.result(in: self)
+            else { return nil }
+            next.values[name] = value
+        }
+        return next.fits(clusterVersion: clusterVersion) ? next : nil
     }
 
     /// The directive that suspends eviction. A restore or a recovery sets it, because it puts the keys of all nodes on one.
@@ -62,11 +76,28 @@ public struct ClusterSettings: Equatable, Sendable {
         return next
     }
 
-    public var fits: Bool {
+    /// Whether the settings are within `bytesMax`, including the users. One log entry can then hold the whole map.
+    public var isSmall: Bool { byteCount(without: []) <= Self.bytesMax }
+
+    func fits(clusterVersion: UInt32) -> Bool {
+        guard clusterVersion >= Self.largeUsersSince else { return isSmall }
+        return byteCount(without: Self.usersKeys) <= Self.bytesMax
+            && Self.usersKeys.allSatisfy { values[$0]?.count ?? 0 <= Self.usersBytesMax }
+    }
+
+    private func byteCount(without names: [String]) -> Int {
         // Settings that were full must still take the hold.
-        values.lazy.filter { $0.key != Self.evictionHoldKey }.reduce(0) {
+        values.lazy.filter { $0.key != Self.evictionHoldKey && !names.contains($0.key) }.reduce(0) {
             $0 + $1.key.utf8.count + $1.value.count
-        } <= Self.bytesMax
+        }
+    }
+
+    /// These settings at the same version, with other users.
+    public func replacingUsers(by users: [UInt8]) -> ClusterSettings {
+        var next = self
+        next.values[Self.usersKey] = users
+        next.values[Self.usersDraftKey] = nil
+        return next
     }
 
     //   varint version | varint tokens, each u64 | varint values, each: name | value

@@ -137,7 +137,9 @@ extension ClusterMap {
             version = wanted
             next = epoch
         case .configure(let change):
-            guard let changed = settings.applying(change) else { return nil }
+            guard let changed = settings.applying(change, clusterVersion: version) else {
+                return nil
+            }
             settings = changed
             next = epoch
         case .place, .settled, .replicate, .describe, .away, .split, .drain, .arrange,
@@ -239,6 +241,7 @@ extension ClusterMap {
 //   23 mergeSaved  u32 group | u16 node
 //   24 endMerge    u32 group
 //   25 splitTenants u16 slot, since cluster version 7
+//   26 configure, with an edit of the users   as 12 | the edit, as in ClusterSettings+Users.swift; since cluster version 7
 
 extension NodeChange {
     private static let formatVersion: UInt8 = 1
@@ -313,7 +316,7 @@ extension NodeChange {
             buffer.append(littleEndian: id)
             buffer.append(UInt8(isDrained ? 1 : 0))
         case .configure(let change):
-            buffer.append(UInt8(12))
+            buffer.append(UInt8(change.usersEdit == nil ? 12 : 26))
             change.encode(into: &buffer)
         case .planMerge(let group, let partner):
             buffer.append(UInt8(20))
@@ -389,7 +392,8 @@ extension NodeChange {
             let isDrained: UInt8 = try reader.read()
             guard isDrained <= 1 else { throw .invalid("a node that is half drained") }
             self = .drain(id, isDrained == 1)
-        case 12: self = .configure(try ClusterSettings.Change(from: &reader))
+        case 12: self = .configure(try ClusterSettings.Change(from: &reader, editsUsers: false))
+        case 26: self = .configure(try ClusterSettings.Change(from: &reader, editsUsers: true))
         case 14: self = .arrange(copysets: try Layout.readSets(&reader))
         case 15: self = .resumeMerging
         case 18:

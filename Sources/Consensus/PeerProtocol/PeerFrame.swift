@@ -110,6 +110,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case delegatedPiece = 52
     /// Kinds of commands that were slow at the sender: `(u32 CostKey | u32 mean microseconds) ...`. Since cluster version 7.
     case commandCosts = 53
+    /// A leading part of a map that exceeds a frame. Further parts follow at once, the last one as `welcome`. Since cluster version 7.
+    case mapPiece = 54
 }
 
 extension PeerFrameKind {
@@ -117,7 +119,7 @@ extension PeerFrameKind {
     /// before admission, and snapshots are compressed already.
     public var isCompressible: Bool {
         switch self {
-        case .hello, .refused, .welcome, .removalNotice, .compressed, .snapshotPiece,
+        case .hello, .refused, .welcome, .mapPiece, .removalNotice, .compressed, .snapshotPiece,
             .delegatedPiece:
             false
         default: true

@@ -34,9 +34,9 @@ public enum WALLimits {
     static let longFetchBytes = 1 << 20
     /// One read of recovery; it reads more only for a longer batch.
     public static let recoveryPieceBytes = 1 << 20
-    /// The longest node record (identity, boot).
-    public static let nodeRecordBytesMax = 64 << 10
+    /// The longest node record: the cluster map, with its users.
+    public static let nodeRecordBytesMax = 1 << 20
     /// All node records that count, together, since every checkpoint repeats them. Beyond the limit
     /// an invariant stops the process: only a caller that never replaces a record gets there.
-    public static let nodeRecordsBytesMax = 1 << 20
+    public static let nodeRecordsBytesMax = 2 << 20
 }

@@ -93,10 +93,13 @@ public final class User: Sendable {
     public let number: UInt64
     /// Whether no command needs a check.
     public let isUnrestricted: Bool
+    /// The user's line in `UserTable.encoded`.
+    public let encoded: [UInt8]
 
     init(_ name: Word, _ rules: Rules) {
         self.name = name
         self.rules = rules
+        encoded = Array(([name] + rules.words).joined(separator: [0x09]))
         number = max(1, Digest.sha256(name).prefix(7).reduce(0) { $0 << 8 | UInt64($1) })
         isUnrestricted = rules.selectors.contains(where: \.permitsEverything)
     }

@@ -5,6 +5,8 @@ internal import Cryptography
 public struct UserTable: Sendable {
     /// Sorted by name. The default user is always among them.
     public private(set) var all: [User] = []
+    /// By `User.number`.
+    private var numbered: [UInt64: User] = [:]
 
     /// Only the default user, who may do everything without a password.
     public init() {
@@ -34,7 +36,7 @@ public struct UserTable: Sendable {
             guard seen.insert(name).inserted else {
                 throw AccessError("Duplicate user '\(name.span.text)' found")
             }
-            all.removeAll { $0.name == name }
+            _ = remove(name)
             do {
                 try set(
                     name, Array(line.dropFirst()), hasAllChannels: hasAllChannels, isFromFile: true)
@@ -76,7 +78,7 @@ public struct UserTable: Sendable {
 
     /// The user with this `User.number`; one who may do nothing if there is none.
     public func user(numbered number: UInt64) -> User {
-        all.first { $0.number == number } ?? User(builtIn: "no user", commands: [])
+        numbered[number] ?? User(builtIn: "no user", commands: [])
     }
 
     /// The default user, if a client is that user without logging in.
@@ -114,8 +116,13 @@ public struct UserTable: Sendable {
                 )
             }
         }
-        _ = remove(name)
-        all.insert(User(name, rules), at: position(of: name))
+        insert(User(name, rules))
+    }
+
+    private mutating func insert(_ user: User) {
+        _ = remove(user.name)
+        all.insert(user, at: position(of: user.name))
+        numbered[user.number] = user
     }
 
     /// The first cluster version whose nodes all accept a digest as `requirepass`.
@@ -144,7 +151,7 @@ public struct UserTable: Sendable {
     /// Returns whether the user existed. The caller must not remove the default user.
     public mutating func remove(_ name: Word) -> Bool {
         guard self[name] != nil else { return false }
-        all.remove(at: position(of: name))
+        numbered[all.remove(at: position(of: name)).number] = nil
         return true
     }
 
@@ -173,12 +180,28 @@ public struct UserTable: Sendable {
 
     /// A line for each user: the name and the rules, separated by tabs. No name or rule holds either separator.
     public var encoded: [UInt8] {
-        Array(lines.map { $0.joined(separator: [0x09]) }.joined(separator: [0x0A]))
+        var bytes: [UInt8] = []
+        for user in all {
+            if !bytes.isEmpty { bytes.append(0x0A) }
+            bytes += user.encoded
+        }
+        return bytes
     }
 
     /// Throws for a rule that this program does not know.
-    public init(decoding bytes: [UInt8]) throws(AccessError) {
-        let lines = bytes.split(separator: 0x0A).map { $0.split(separator: 0x09).map(Array.init) }
-        try self.init(lines: lines, password: "", hasAllChannels: false)
+    ///
+    /// - Parameter earlier: its users are taken over if they are unchanged, which saves parsing their rules.
+    public init(decoding bytes: [UInt8], reusing earlier: UserTable = .initial) throws(AccessError)
+    {
+        var (unchanged, changed) = ([User](), [[Word]]())
+        for line in bytes.split(separator: 0x0A) {
+            if let user = earlier[Array(line.prefix { $0 != 0x09 })], user.encoded[...] == line {
+                unchanged.append(user)
+            } else {
+                changed.append(line.split(separator: 0x09).map(Array.init))
+            }
+        }
+        try self.init(lines: changed, password: "", hasAllChannels: false)
+        for user in unchanged { insert(user) }
     }
 }

@@ -77,7 +77,9 @@ extension ClusterSettings {
     fileprivate var withoutArchive: ClusterSettings {
         ["archive-url", "standby-of"].reduce(self) { settings, name in
             // Only a name that is absent may not fit.
-            settings.applying(Change(base: settings.version, token: 0, values: [name: []]))
+            settings.applying(
+                Change(base: settings.version, token: 0, values: [name: []]),
+                clusterVersion: Hello.versions.upperBound)
                 ?? settings
         }
     }
@@ -95,7 +97,7 @@ extension ClusterRecovery.Plan {
         let founding = try ClusterRecovery.Founding(
             after: old, InterruptedMerges(endingAllOf: old), by: node, boots: 0, epoch: 1,
             settings: old.settings.withoutArchive, seed: seed)
-        map = founding.map
+        self.founding = founding
         records = founding.records
         let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }
         groups = groupIDs.map { id in

@@ -110,9 +110,7 @@ extension ClusterRecovery {
                 index: index, term: group.newTerm, kind: kind, payload: payload.span)
         }
         if group.id == .system {
-            var map = ByteBuffer()
-            plan.map.encode(into: &map)
-            append(.refoundation, map.copyBytes())
+            for (kind, payload) in plan.founding.entries { append(kind, payload) }
         }
         if plan.changed.contains(group.id) {
             append(
@@ -141,14 +139,18 @@ extension ClusterRecovery {
         /// Groups whose members differ, or may differ, from the cluster's founders.
         let changed: [GroupID]
         var groups: [RecoveryGroup]
-        let map: ClusterMap
+        let founding: Founding
         let records: [NodeRecord]
         let account: [String]
+
+        var map: ClusterMap { founding.map }
     }
 
     /// The new cluster's map, and the records that make a directory that of its only member.
     struct Founding {
         let map: ClusterMap
+        /// The entries of the system group that produce `map`.
+        let entries: [(kind: EntryKind, payload: [UInt8])]
         let records: [NodeRecord]
 
         /// - Parameter boots: the highest start number of the old directories.
@@ -164,6 +166,14 @@ extension ClusterRecovery {
             guard id < ClusterMap.reservedNodes else {
                 throw .unusable("the cluster has used up the numbers of its nodes")
             }
+            let settings = (settings ?? old.settings).holdingEviction
+            // An entry must fit a frame, so large users follow in further entries. Until then nobody can authenticate.
+            let first =
+                settings.isSmall
+                ? settings : settings.replacingUsers(by: Array("default\toff".utf8))
+            let users = settings.values.filter { $0.key == ClusterSettings.usersKey }
+            let changes = settings.isSmall ? [] : first.changes(setting: users) { random.next() }
+            var map: ClusterMap
             do throws(DecodeError) {
                 map = try ClusterMap(
                     clusterID: (random.next(), random.next()), hashSeed: old.hashSeed,
@@ -175,9 +185,22 @@ extension ClusterRecovery {
                     ], groups: merges.groups.map { $0.alone(on: id) }, lastGroup: merges.lastGroup,
                     epoch: epoch,
                     replicationFactor: old.replicationFactor,
-                    settings: (settings ?? old.settings).holdingEviction)
+                    settings: first)
             } catch { throw .unusable("\(node.name) cannot be the name of a node: \(error)") }
             var encoded = ByteBuffer()
+            map.encode(into: &encoded)
+            var entries = [(kind: EntryKind.refoundation, payload: encoded.copyBytes())]
+            for change in changes.map(NodeChange.configure) {
+                guard let changed = map.applying(change) else {
+                    throw .unusable("the users do not fit the new cluster map")
+                }
+                map = changed
+                encoded.removeAll()
+                change.encode(into: &encoded)
+                entries.append((.nodes, encoded.copyBytes()))
+            }
+            (self.map, self.entries) = (map, entries)
+            encoded.removeAll()
             map.encode(into: &encoded)
             records = [
                 .identity(name: node.name, storeID: storeID),
@@ -244,7 +267,7 @@ extension ClusterRecovery.Plan {
             groups.append(group)
         }
         self.groups = groups
-        map = founding.map
+        self.founding = founding
         records =
             founding.records + [.lineage(owner.lineage), .distrusted([]), .seen([])]
             + [Self.skipList(history.skipList, within: groups)]

@@ -67,7 +67,7 @@ public struct DirectoryMerge {
         let skipList = ClusterRecovery.Plan.skipList(
             directories.flatMap(\.history.skipList), within: groups)
         plan = ClusterRecovery.Plan(
-            changed: groups.map(\.id), groups: groups, map: founding.map,
+            changed: groups.map(\.id), groups: groups, founding: founding,
             records: founding.records + [.lineage(lineage), skipList],
             account: Self.account(
                 of: whole, directories, map, name: node.name, losses: merges.losses))

@@ -104,8 +104,9 @@ public enum ServerCommand {
             if !file.isEmpty {
                 configuration.access.users = try UserTable.lines(ofFile: TextFile.bytes(file))
             }
-            guard ClusterSettings(["users": try UserTable(configuration).encoded]).fits else {
-                throw NodeStartError("the users must not exceed \(ClusterSettings.bytesMax) bytes")
+            guard try UserTable(configuration).encoded.count <= ClusterSettings.usersBytesMax else {
+                throw NodeStartError(
+                    "the users must not exceed \(ClusterSettings.usersBytesMax) bytes")
             }
         } catch { throw NodeStartError("\(file.isEmpty ? "user" : "aclfile \(file)"): \(error)") }
         guard CommandCategories(named: configuration.access.auditedCategories) != nil else {

@@ -102,7 +102,10 @@ extension Engine {
         switch frame.kind {
         case .hello:
             try membership.receive(try Hello(decoding: frame.body), over: index, &peers, &context)
-        case .welcome: try membership.receiveWelcome(frame.body, link: index, &peers, &context)
+        case .mapPiece: try peers.links[index].addMapPiece(frame.body)
+        case .welcome:
+            let map = peers.links[index].takeMapPieces() + frame.body.copied
+            try membership.receiveWelcome(map.span, link: index, &peers, &context)
         case .removalNotice:
             membership.receiveRemovalNotice(
                 try RemovalNotice(decoding: frame.body), link: index, &peers, &context)

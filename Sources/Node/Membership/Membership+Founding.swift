@@ -72,7 +72,7 @@ extension Membership {
                 hashSeed: SipHash(key0: context.random.next(), key1: context.random.next()),
                 clusterVersion: version, members: founders, groups: groups,
                 replicationFactor: context.configuration.replicationFactor,
-                settings: settings.fits ? settings : ClusterSettings())
+                settings: settings.isSmall ? settings : ClusterSettings())
             var payload = ByteBuffer()
             map.encode(into: &payload)
             _ = control.propose(.genesis, payload.readable, context.moment)

@@ -58,7 +58,14 @@ extension Membership {
     /// the meantime.
     func tellMap(_ index: Int, _ peers: inout Peers) {
         guard let map = map, status.membership == .bound else { return }
-        peers.links.send(.welcome, over: index) { map.encode(into: &$0) }
+        var bytes = ByteBuffer()
+        map.encode(into: &bytes)
+        for start in stride(from: 0, to: bytes.count, by: PeerLimits.bodyBytesMax) {
+            let end = min(bytes.count, start + PeerLimits.bodyBytesMax)
+            peers.links.send(end < bytes.count ? .mapPiece : .welcome, over: index) {
+                $0.append(bytes.readable.extracting(start..<end))
+            }
+        }
     }
 
     /// Adopts a newer map from a peer. The peer has applied it, so it is committed; this node's log

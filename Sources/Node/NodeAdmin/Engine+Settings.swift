@@ -141,7 +141,7 @@ extension Engine {
                 }
                 if values["requirepass"] != nil {
                     users.setDefaultPassword(changed.requirepass)
-                    values[Membership.usersKey] = users.encoded
+                    values[ClusterSettings.usersKey] = users.encoded
                 }
                 return .success((values, 0))
             }
@@ -258,7 +258,9 @@ extension Engine {
                 }
                 guard isSubmitted else {
                     let error =
-                        "ERR The cluster's users and settings must not exceed \(ClusterSettings.bytesMax) bytes"
+                        context.cluster.clusterVersion < ClusterSettings.largeUsersSince
+                        ? "ERR The cluster's users and settings must not exceed \(ClusterSettings.bytesMax) bytes"
+                        : "ERR The cluster's users must not exceed \(ClusterSettings.usersBytesMax) bytes, and its other settings \(ClusterSettings.bytesMax) bytes"
                     return .failure(SettingsRefusal(error: error))
                 }
                 clients.proposedSettings(index, request, context)
@@ -402,7 +404,7 @@ extension Engine {
         let outcome = changeSettings(index, request) { users in
             do throws(AccessError) {
                 let count = try change(&users)
-                return .success(([Membership.usersKey: users.encoded], count ?? -1))
+                return .success(([ClusterSettings.usersKey: users.encoded], count ?? -1))
             } catch { return .failure(SettingsRefusal(error: "ERR \(error)")) }
         }
         switch outcome {

@@ -138,10 +138,10 @@ extension Engine {
         var values = offered.filter {
             Directive.named($0.key)?.change == .clusterWide && !Self.ownDirectives.contains($0.key)
         }
-        guard let encoded = offered[Membership.usersKey] else { return values }
+        guard let encoded = offered[ClusterSettings.usersKey] else { return values }
         var users = standbyUsers
         do {
-            let primary = try UserTable(decoding: encoded)
+            let primary = try UserTable(decoding: encoded, reusing: users.table)
             try users.adopt(primary)
             if primary.anonymous != nil, users.table.anonymous == nil {
                 values["requirepass"] = nil
@@ -150,7 +150,7 @@ extension Engine {
             // Every node would stop at users that it cannot read.
             throw SettingsRefusal(error: "ERR The primary's users need a newer program")
         }
-        values[Membership.usersKey] = users.table.encoded
+        values[ClusterSettings.usersKey] = users.table.encoded
         values[Membership.adoptedUsersKey] = users.adopted
         return values
     }

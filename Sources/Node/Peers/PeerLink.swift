@@ -1,4 +1,5 @@
 public import Bytes
+internal import Cluster
 public import NodeCore
 public import PeerProtocol
 public import Raft
@@ -40,6 +41,8 @@ public struct PeerLink: ~Copyable {
     public private(set) var isWelcomed = false
     /// When the applicant's admission was last proposed.
     public private(set) var submittedAt = Instant(nanoseconds: .min)
+    /// The bodies of the `mapPiece` frames since the last `welcome`.
+    private var mapPieces: [UInt8] = []
     var input = ByteBuffer()
     var output = FrameWriter()
     /// Bytes at the start of `output` that must stay as they are: compressed, or partly written.
@@ -86,6 +89,17 @@ public struct PeerLink: ~Copyable {
 
     /// Removes and returns the applicant's hello, so that it can be re-evaluated.
     public mutating func takeApplicant() -> Hello? { applicant.take() }
+
+    /// Throws if the sender has not identified itself, or the pieces exceed any valid map.
+    public mutating func addMapPiece(_ piece: Span<UInt8>) throws(DecodeError) {
+        guard peer != nil || applicant != nil else { throw .invalid("frame before hello") }
+        guard mapPieces.count + piece.count <= ClusterMap.encodedBytesMax else {
+            throw .invalid("size of the map")
+        }
+        mapPieces += piece.copied
+    }
+
+    public mutating func takeMapPieces() -> [UInt8] { exchange(&mapPieces, with: []) }
 
     public mutating func welcomed() { isWelcomed = true }
     public mutating func submitted(at now: Instant) { submittedAt = now }

@@ -55,17 +55,21 @@ import Testing
         }
     }
 
-    @Test
-    func `a change that would exceed the limit is refused, and the cluster can still be changed`()
-        throws
-    {
-        let cluster = try EngineCluster.formed()
+    @Test(arguments: [(6, 1), (7, 13)] as [(UInt32, Int)])
+    func `a change that would exceed the limit is refused, and the cluster can still be changed`(
+        version: UInt32, fitting: Int
+    ) throws {
+        let cluster = try EngineCluster(versions: Array(repeating: 6...version, count: 3))
+        #expect(cluster.run(until: { cluster.isServing() }))
         let client = try cluster.open(1)
         let pattern = "~" + String(repeating: "x", count: 20_000)
-        #expect(cluster.ask(command("ACL", "SETUSER", "a", pattern), client) == "+OK\r\n")
+        for number in 0..<fitting {
+            #expect(
+                cluster.ask(command("ACL", "SETUSER", "u\(number)", pattern), client) == "+OK\r\n")
+        }
         #expect(
             cluster.ask(command("ACL", "SETUSER", "b", pattern), client).contains("must not exceed")
         )
-        #expect(cluster.ask("ACL DELUSER a b\r\n", client) == ":1\r\n")
+        #expect(cluster.ask("ACL DELUSER u0 b\r\n", client) == ":1\r\n")
     }
 }

@@ -41,7 +41,7 @@ internal import Bytes
     }
 
     private static func fingerprint(of user: User) -> [UInt8] {
-        let line = Array(([user.name] + user.rules.words).joined(separator: [0x09]))
+        let line = user.encoded
         let hash = SipHash(key0: 0, key1: 0).hash(line.span)
         return (0..<fingerprintBytes).map { UInt8(truncatingIfNeeded: hash >> (8 * $0)) }
     }

@@ -75,7 +75,7 @@ extension Groups {
         case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
             .compressed, .request, .reply, .readReply, .readIndex, .readIndexReply,
             .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply, .cut,
-            .commandCosts:
+            .commandCosts, .mapPiece:
             invariantFailed("\(kind) is no frame for a replica")
         }
     }

@@ -13,18 +13,20 @@ internal import Settings
 /// the system group's log or from any peer. A node that adopts a new version sends the map to the peers that lack it, and then
 /// its hello, which confirms the version.
 extension Membership {
-    /// The name of the users among the settings. If it is absent, each node has the users of its own files.
-    public static let usersKey = "users"
     /// The name of `AccessState.importID` among the settings.
     public static let importKey = "import"
-    /// The same for `AccessState.endedImportID`.
+    /// The name of `AccessState.endedImportID`.
     public static let endedImportKey = "import-ended"
-    /// The same for `AccessState.tokenKey`.
+    /// The name of `AccessState.tokenKey`.
     public static let tokenKey = "token-key"
-    /// The same for the fingerprints of the users that a standby has adopted from its primary.
+    /// The name of the fingerprints of the users that a standby has adopted from its primary.
     public static let adoptedUsersKey = "standby-users"
-    /// The same for the number of the node that should run the archiver, and the cluster version that introduced it.
+    /// The name of the number of the node that should run the archiver, and the cluster version that introduced it.
     public static let archiverHostKey = "archiver-host", archiverHostSince: UInt32 = 7
+    /// Settings that are read from the map when they are needed.
+    private static let unadoptedKeys = [
+        StandbyRecord.key, adoptedUsersKey, archiverHostKey, ClusterSettings.usersDraftKey,
+    ]
 
     // MARK: Adopting
 
@@ -34,8 +36,9 @@ extension Membership {
         settings.version = map.settings.version
         for (name, value) in map.settings.values.sorted(by: { $0.key < $1.key }) {
             do {
-                if name == Self.usersKey {
-                    context.access.users = try UserTable(decoding: value)
+                if name == ClusterSettings.usersKey {
+                    context.access.users = try UserTable(
+                        decoding: value, reusing: context.access.users)
                 } else if name == Self.tokenKey {
                     context.access.tokenKey = value
                 } else if name == Self.importKey {
@@ -50,14 +53,12 @@ extension Membership {
                     context.configuration.requirepass =
                         known.first { UserTable.hashed(password: $0) == value.span.text }
                         ?? value.span.text
-                } else if ![StandbyRecord.key, Self.adoptedUsersKey, Self.archiverHostKey].contains(
-                    name)
-                {
+                } else if !Self.unadoptedKeys.contains(name) {
                     try context.configuration.set([name, value.span.text])
                 }
             } catch {
                 // Ignoring a user's rule could let somebody in.
-                if name == Self.usersKey {
+                if name == ClusterSettings.usersKey {
                     return context.fail("the cluster's users need a newer program: \(error)")
                 }
                 context.log(
@@ -68,7 +69,7 @@ extension Membership {
         let differences = differences(from: map.settings, context)
         for name in differences where !settings.differences.contains(name) && !settings.mustReset {
             let remedy =
-                name == Self.usersKey && !settings.file.access.file.isEmpty
+                name == ClusterSettings.usersKey && !settings.file.access.file.isEmpty
                 ? "ACL LOAD adopts the file, ACL SAVE overwrites it"
                 : "CONFIG REWRITE overwrites the file"
             context.log(
@@ -101,9 +102,9 @@ extension Membership {
                 && ($0.name == "requirepass" || $0.value(in: settings.file) != $0.defaultValue)
         }.map(\.name)
         if !settings.file.access.users.isEmpty,
-            (try? UserTable(settings.file))?.encoded != context.access.users.encoded
+            settings.fileUsers != context.access.users.encoded
         {
-            names.append(Self.usersKey)
+            names.append(ClusterSettings.usersKey)
         }
         return names
     }
@@ -202,16 +203,16 @@ extension Membership {
         {
             values[directive.name] = Array(directive.value(in: file).utf8)
         }
-        let own = (try? UserTable(file))?.encoded
+        let own = settings.fileUsers
         if settings.mustReset {
-            values[Self.usersKey] = own
+            values[ClusterSettings.usersKey] = own
             values["requirepass"] = Array(file.requirepass.utf8)
-        } else if cluster.values[Self.usersKey] == nil {
-            if own != UserTable.initial.encoded { values[Self.usersKey] = own }
+        } else if cluster.values[ClusterSettings.usersKey] == nil {
+            if own != UserTable.initial.encoded { values[ClusterSettings.usersKey] = own }
         } else if values["requirepass"] != nil, context.access.users.anonymous != nil {
             var users = context.access.users
             users.setDefaultPassword(file.requirepass)
-            values[Self.usersKey] = users.encoded
+            values[ClusterSettings.usersKey] = users.encoded
         } else {
             // A file must not replace passwords that ACL SETUSER has set.
             values["requirepass"] = nil
@@ -272,10 +273,13 @@ extension Membership {
         guard let current = map?.settings else { return .pending }
         settings.pending.removeAll { $0.owner != owner && $0.askedAt + .seconds(1) < now }
         guard let at = settings.pending.firstIndex(where: { $0.owner == owner }) else {
-            return settings.pending.contains { $0.change.base == current.version }
-                ? .pending : .mayBegin
+            let isBusy = settings.pending.contains {
+                $0.change.base == current.version || !$0.laterChanges.isEmpty
+            }
+            return isBusy ? .pending : .mayBegin
         }
         settings.pending[at].askedAt = now
+        settings.pending[at].advance(in: current)
         let change = settings.pending[at].change
         if settings.pending[at].committedAt == nil, current.tokens.contains(change.token) {
             settings.pending[at].committedAt = now
@@ -297,8 +301,8 @@ extension Membership {
             return .done(settings.pending.remove(at: at).result)
         }
         guard current.version == change.base else {
-            settings.pending.remove(at: at)
-            let isLost = current.version - change.base > ClusterSettings.tokensMax
+            let wasSent = settings.pending.remove(at: at).wasSent
+            let isLost = wasSent && current.version - change.base > ClusterSettings.tokensMax
             return isLost ? .unknown : progress(of: owner, &control, &peers, &context)
         }
         submit(at, &control, &peers, &context)
@@ -314,12 +318,15 @@ extension Membership {
         let values = Self.hashingPassword(
             in: Self.completingPolicy(in: values, beside: map?.settings ?? ClusterSettings()),
             clusterVersion: context.cluster.clusterVersion)
-        let change = ClusterSettings.Change(
-            base: map?.settings.version ?? 0, token: context.random.next(), values: values)
-        guard map?.applying(.configure(change)) != nil else { return false }
+        guard let map else { return false }
+        let changes = map.settings.changes(setting: values) { context.random.next() }
+        guard changes.reduce(Optional(map), { $0?.applying(.configure($1)) }) != nil else {
+            return false
+        }
         settings.pending.append(
             SettingsChanges.Pending(
-                owner: owner, change: change, result: result, askedAt: context.now.boot))
+                owner: owner, change: changes[0], laterChanges: changes.dropFirst(), result: result,
+                askedAt: context.now.boot))
         submit(settings.pending.count - 1, &control, &peers, &context)
         return true
     }
@@ -342,7 +349,7 @@ extension Membership {
             control.replicas.leader(of: .system, context) != nil
         else { return }
         settings.pending[at].submitAt = context.now.boot + EngineLimits.blockedRetryInterval
-        settings.pending[at].wasSent = true
+        settings.pending[at].wasSent = settings.pending[at].laterChanges.isEmpty
         submit(.configure(settings.pending[at].change), &control, &peers, &context)
     }
 }

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Cluster
 internal import NodeCore
@@ -20,20 +21,34 @@ public struct SettingsChanges {
     struct Pending {
         /// Nil for the first values from this node's files.
         let owner: SessionID?
-        let change: ClusterSettings.Change
+        var change: ClusterSettings.Change
+        /// The rest of a series that changes many users. Only its last change has an effect.
+        var laterChanges: ArraySlice<ClusterSettings.Change>
         let result: Int
         var submitAt = Instant(nanoseconds: .min)
-        /// Whether a leader may have received it.
+        /// Whether a leader may have received the last change.
         var wasSent = false
         var committedAt: Instant?
         /// When its owner last asked. A client that has gone stops asking.
         var askedAt: Instant
+
+        /// Goes on to the next change of the series, if the current one has been applied.
+        mutating func advance(in settings: ClusterSettings) {
+            guard settings.tokens.contains(change.token), let next = laterChanges.popFirst() else {
+                return
+            }
+            (change, submitAt) = (next, Instant(nanoseconds: .min))
+        }
     }
 
     /// At most one of them is not committed: more would only conflict with each other.
     var pending: [Pending] = []
     /// The configuration as this node's files gave it.
-    public var file: Configuration
+    public var file: Configuration {
+        didSet { fileUsers = (try? UserTable(file))?.encoded }
+    }
+    /// The users of `file`, encoded; nil if they are invalid. Parsing them at each change of the settings would take too long.
+    private(set) var fileUsers: [UInt8]?
     /// `acl-reset`, until the users are replaced.
     var mustReset: Bool
     /// The version in force; nil before the first map.
@@ -48,6 +63,7 @@ public struct SettingsChanges {
 
     init(file: Configuration) {
         self.file = file
+        fileUsers = (try? UserTable(file))?.encoded
         mustReset = file.access.resets
     }
 }
