@@ -27,7 +27,9 @@ enter_trixie() {
     mkdir -p "$unpacked/lists/partial"
     cd "$unpacked"
     mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -m 1 '/debian/$' || say http://deb.debian.org/debian)
-    for type in "$@"; do say "$type [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main"; done >sources.list
+    for type in "$@"; do
+        for release in trixie ${other_release:-}; do say "$type [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $release main"; done
+    done >sources.list
     trixie update
 }
 unpack() {
@@ -40,6 +42,31 @@ need_etcd() {
     need openssl openssl faketime faketime pgrep procps curl curl unshare util-linux
     need_pypi etcd --requirement "$tests/etcd/requirements.txt"
     [ -e "$unpacked/complete" ] || (enter_trixie deb && unpack etcd-server etcd-client golang-etcd-server-dev && touch complete)
+}
+# Debian 12 has Sidekiq 6. Sidekiq 7 uses another Redis client, and needs other settings.
+need_sidekiq_7() (
+    unpacked=$root/.build/sidekiq-7
+    [ -e "$unpacked/complete" ] || { enter_trixie deb && unpack ruby-sidekiq ruby-redis-client ruby-connection-pool ruby-concurrent && touch complete; }
+)
+# Only Debian unstable has go-redis 9. Its version can change on any day, so CI does not depend on it.
+need_go_redis() (
+    unpacked=$root/.build/go-redis other_release=sid
+    [ -e "$unpacked/complete" ] || {
+        enter_trixie deb && unpack golang-1.24-go/trixie golang-1.24-src/trixie golang-github-redis-go-redis-dev \
+            golang-github-cespare-xxhash-dev/trixie golang-github-dgryski-go-rendezvous-dev && touch complete
+    }
+)
+
+# need_previous_release: builds the programs of 0.1 from this repository's history, once. That takes about a quarter of an hour.
+need_previous_release() {
+    previous=$root/.build/previous-release
+    [ ! -e "$previous/complete" ] || return 0
+    say "building Skein 0.1"
+    mkdir -p "$previous"
+    git -C "$root" archive da18ecbd | tar -x -C "$previous"
+    env -u SKEIN_SERVER -u SKEIN_CI SKEIN_COMMIT=da18ecbd SKEIN_NIO_UNOPTIMIZED=1 sh -c \
+        '. "$(dirname "$0")/lib.sh" && need_programs skein skein-gateway skein-s3 skein-operator' "$previous/scripts/build"
+    touch "$previous/complete"
 }
 
 case "$1" in
@@ -61,6 +88,8 @@ case "$1" in
         need_programs
         need_redis_cli
         case " $* " in *" --self-test "*) need_redis_server ;; esac
+        need sidekiq ruby-sidekiq haproxy haproxy php php-cli /usr/share/doc/php-redis php-redis
+        need_sidekiq_7
         need_pypi applications --requirement "$tests/applications/requirements.txt"
         # arq needs an older redis-py than the others.
         arq=$tests/applications/arq.txt
@@ -73,7 +102,7 @@ case "$1" in
         need faketime faketime
         case "$*" in *minio*) need_programs skein-s3 && need_minio ;; esac
         workers=3 ;;
-    clients) need_programs; need_redis_cli; need_redis_py; workers=2 ;;
+    clients) need_programs; need_redis_cli; need_redis_py; is_short || need_go_redis; workers=2 ;;
     migration) need_programs skein; need_redis_server; need prometheus-redis-exporter prometheus-redis-exporter; (need_redis_py); workers=2 ;;
     regions) need_programs skein; need redis-benchmark redis-tools ip iproute2 setpriv util-linux openssl openssl; workers=4 ;;
     s3) need_programs skein skein-s3; need_minio; need openssl openssl; workers=4 ;;
@@ -130,7 +159,8 @@ case "$1" in
             export GO111MODULE=off CGO_ENABLED=0 GOROOT="$unpacked/usr/lib/go-1.24" GOPATH="$unpacked/usr/share/gocode" GOCACHE="$unpacked/go-cache"
             "$GOROOT/bin/go" build -o "$unpacked/usr/bin/benchmark"
         ) ;;
-    formats | record-formats | sharding | upgrade) need_programs skein; need_redis_cli; workers=2 ;;
+    formats | record-formats | sharding) need_programs skein; need_redis_cli; workers=2 ;;
+    upgrade) need_programs skein skein-gateway; need openssl openssl; need_etcd; need_previous_release ;;
     hostile) need_programs skein; need_redis_cli; need_namespaces; workers=2 ;;
     kubernetes | serve-kubernetes)
         need_programs skein skein-gateway skein-s3 skein-operator
@@ -140,6 +170,7 @@ case "$1" in
         need_namespaces
         need_pypi kubernetes PyYAML==6.0.2
         need_kubernetes
+        is_short || need_previous_release
         launcher="exec_python Tests.Tools serve-kubernetes"
         workers=4 ;;
     resizing) need_programs skein; need_redis_cli; need_redis_py; case "$*" in *long*) need sidekiq ruby-sidekiq ;; esac; workers=2 ;;

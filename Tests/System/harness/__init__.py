@@ -13,6 +13,7 @@ ROOT = os.path.abspath(os.path.join(__file__, "../../../.."))
 SERVER = os.environ.get("SKEIN_SERVER") or os.path.join(ROOT, ".build/release/skein-server")
 SIMULATOR = os.environ.get("SKEIN_SIM") or os.path.join(ROOT, ".build/release/skein-sim")
 TOOL = os.path.join(os.path.dirname(SERVER), "skein")
+PREVIOUS = os.path.join(ROOT, ".build/previous-release/.build/release")  # the programs that `need_previous_release` builds
 SLOWDOWN = float(os.environ.get("SKEIN_SLOWDOWN") or 1)  # multiplies the time limits, for a busy machine
 
 

@@ -15,7 +15,7 @@ class Node:
 
     def __init__(self, site, name, *lines, defaults=(), environment=None):
         self.site, self.name, self.lines, self.defaults, self.environment = site, name, list(lines), defaults, environment
-        self.process, self.kills, port = None, 0, nodes.free_base_port(10)
+        self.server, self.process, self.kills, port = SERVER, None, 0, nodes.free_base_port(10)
         self.port, self.tls, self.redirect, self.tls_redirect, self.http, self.peer_port = range(port, port + 6)
         self.dir = site.path("%s-%d" % (name, port))
         self.file = self.dir + ".conf"
@@ -35,13 +35,13 @@ class Node:
             os.rename(self.dir + ".log", "%s.%d.log" % (self.dir, time.monotonic_ns()))
         with open(self.dir + ".log", "w") as log:
             # As scripts/cluster does: Linux shares a busy CPU among sessions, and all nodes together would get one share.
-            self.process = nodes.spawn(self.site.cleanup, SERVER, self.file, *arguments, stdout=log, stderr=log, env=self.environment, start_new_session=True)
+            self.process = nodes.spawn(self.site.cleanup, self.server, self.file, *arguments, stdout=log, stderr=log, env=self.environment, start_new_session=True)
         return self
 
     def refusal(self):
         """What the node prints if it does not start."""
         self.write()
-        return run(SERVER, self.file, code=1)
+        return run(self.server, self.file, code=1)
 
     def stop(self):
         self.process.terminate()

@@ -224,8 +224,8 @@ def plain(reply):
 class Client:
     """Pushes that arrive before a reply are kept in `pushes`."""
 
-    def __init__(self, port, resp=2):
-        self.connection, self.port, self.pushes = Connection("127.0.0.1", port, resp), port, []
+    def __init__(self, port, resp=2, connection=None):
+        self.connection, self.port, self.pushes = connection or Connection("127.0.0.1", port, resp), port, []
 
     def __call__(self, *words):
         """Takes the words, or one line."""

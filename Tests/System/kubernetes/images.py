@@ -1,6 +1,7 @@
 """Images without a registry: this machine's libraries and tools, with the files that conf/docker/Dockerfile adds.
 
     skein:TAG                       the programs under test; the registry is ignored
+    skein:previous                  the programs of the previous release
     skein:crashing                  the server and the operator exit with 1
     skein:missing, an unknown name  cannot be pulled
     local/PATH                      the program /PATH replaces the one of that name
@@ -9,7 +10,7 @@
 import os
 import shutil
 
-from ..harness import ROOT, SERVER
+from ..harness import PREVIOUS, ROOT, SERVER
 from .volumes import Waiting, write_file
 
 PROGRAMS = {name: os.path.join(os.path.dirname(SERVER), name) for name in ("skein", "skein-gateway", "skein-s3", "skein-operator")}
@@ -28,7 +29,8 @@ class Image:
         name, _, self.tag = os.path.basename(reference).partition(":")
         scripts = {entry.name: entry.path for entry in os.scandir(DOCKER) if os.access(entry, os.X_OK)}
         local = {name: reference.removeprefix("local").partition(":")[0]} if reference.startswith("local/") else {}
-        self.programs = {program: path for program, path in (PROGRAMS | scripts | local).items() if os.path.isfile(path)}
+        programs = {program: os.path.join(PREVIOUS, program) for program in PROGRAMS} if self.tag == "previous" else PROGRAMS
+        self.programs = {program: path for program, path in (programs | scripts | local).items() if os.path.isfile(path)}
         if name not in self.programs or self.tag == "missing":
             raise Waiting("ImagePullBackOff", 'Back-off pulling image "%s"' % reference)
 

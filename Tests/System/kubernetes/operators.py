@@ -53,7 +53,7 @@ def install(site):
 
 
 class Operator:
-    def __init__(self, site, is_killed=False, replicas=1, lease_seconds=60):
+    def __init__(self, site, is_killed=False, replicas=1, lease_seconds=60, image=None):
         """`is_killed`: with SIGKILL, after every action."""
         install(site)
         self.site = site
@@ -63,7 +63,7 @@ class Operator:
         self.deployment["spec"]["replicas"] = replicas
         pod = self.deployment["spec"]["template"]["spec"]
         self.container = pod["containers"][0]
-        self.container.update(image=site.operator_image, args=[
+        self.container.update(image=image or site.operator_image, args=[
             "--namespace", site.namespace, "--poll-interval-ms", "500", "--lease-seconds", str(lease_seconds)])
         if is_killed:
             self.container["command"] = ["sh", "-c", KILL_AFTER_EACH_ACTION, "-"]
@@ -77,6 +77,13 @@ class Operator:
     def leader(self):
         lease = self.site.get("leases", NAME)
         return next((pod for pod in self.pods() if lease and lease["spec"].get("holderIdentity", "").startswith(pod)), None)
+
+    def upgrade(self):
+        """Replaces the operator of another image by the one under test."""
+        former = self.pods()
+        self.container["image"] = self.site.operator_image
+        self.site.apply(self.deployment)
+        wait(lambda: not set(former) & set(self.pods()) and self.leader(), "the new operator leads", 240)
 
     def scale(self, replicas):
         self.deployment["spec"]["replicas"] = replicas
