@@ -91,7 +91,7 @@ extension ClusterRecovery.Plan {
     ) throws(ClusterRecoveryError) {
         guard Hello.versions.contains(old.clusterVersion) else {
             throw .unusable(
-                "the backup is of a cluster of version \(old.clusterVersion), and this program knows \(Hello.versions.lowerBound) to \(Hello.versions.upperBound)"
+                "the backup has cluster version \(old.clusterVersion), but this program supports versions \(Hello.versions.lowerBound) to \(Hello.versions.upperBound)"
             )
         }
         let founding = try ClusterRecovery.Founding(

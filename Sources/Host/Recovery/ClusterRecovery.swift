@@ -164,7 +164,7 @@ extension ClusterRecovery {
             // The data remembers the old nodes' commands by their ids: no new node may have one of them.
             let id = old.lastNode + 1
             guard id < ClusterMap.reservedNodes else {
-                throw .unusable("the cluster has used up the numbers of its nodes")
+                throw .unusable("the cluster has run out of node numbers")
             }
             let settings = (settings ?? old.settings).holdingEviction
             // An entry must fit a frame, so large users follow in further entries. Until then nobody can authenticate.
@@ -245,7 +245,7 @@ extension ClusterRecovery.Plan {
         guard elsewhere.isEmpty else {
             let missing = elsewhere.map { "\(GroupID($0.id))" }.joined(separator: ", ")
             throw .unusable(
-                "this node does not hold \(missing): name all directories that are left, and a new one with --into"
+                "this node does not hold \(missing): list all surviving directories, and name a new one with --into"
             )
         }
         let node = FirstNode(member, name: nodeName)

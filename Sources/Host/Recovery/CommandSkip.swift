@@ -53,7 +53,7 @@ public struct CommandSkip {
         let last = directory.reaches(in: group).index
         if command == nil, 1..<position.index ~= last {
             account.append(
-                "WARNING: this log of \(group) ends at entry \(last). Go on only if the tool has printed the command on another node: otherwise a future command is skipped, and that cannot be undone"
+                "WARNING: this log of \(group) ends at entry \(last). Continue only if the tool has printed the command on another node: otherwise a future command is skipped, and that cannot be undone"
             )
         }
         try checkReplay(of: position, replay, snapshots)
@@ -111,5 +111,5 @@ public struct CommandSkip {
     }
 
     private static let lastResort =
-        "If they are right, empty this directory once the other nodes run again: the node then joins anew"
+        "If they are right, empty this directory once the other nodes run again: the node then rejoins the cluster"
 }

@@ -190,7 +190,7 @@ public struct DirectoryMerge {
         let doubtful = data.filter { !isComplete($0, directories, map) }.map { "\($0.group)" }
         if !doubtful.isEmpty {
             lines.append(
-                "  the last writes to \(doubtful.joined(separator: ", ")), of which too few intact replicas are here; a command over several groups may then be kept in part"
+                "  the last writes to \(doubtful.joined(separator: ", ")), for which too few intact replicas remain; a cross-group transaction may then be only partly applied"
             )
         }
         for directory in directories {

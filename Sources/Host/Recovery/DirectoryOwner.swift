@@ -20,10 +20,10 @@ struct DirectoryOwner {
             throw .unusable("the node's own records cannot be read: \(error)")
         }
         guard let storeID = history.storeID, let member = map.member(storeID: storeID.raw) else {
-            throw .unusable("the directory's node is no member of its cluster")
+            throw .unusable("the directory's node is not a member of its cluster")
         }
         guard history.floatBits == Hello.floatBits else {
-            throw .unusable("the directory was written on another kind of processor")
+            throw .unusable("the directory was written on another CPU architecture")
         }
         self.member = member
     }

@@ -94,7 +94,7 @@ struct InterruptedMerges {
     /// Lines for the operator on what may be lost.
     var losses: [String] {
         let slots =
-            "  ALL keys of the slots \(lostSlots), their etcd tenants unless those have a group of their own, and any part of a command over several groups that was in progress. To bring older keys back from an archive: skein restore --archive URL --keys '*' --slots \(lostSlots) --into HOST"
+            "  ALL keys of the slots \(lostSlots), their etcd tenants unless those have a group of their own, and any part of a cross-group transaction that was in progress. To bring older keys back from an archive: skein restore --archive URL --keys '*' --slots \(lostSlots) --into HOST"
         return (lostSlots.isEmpty ? [] : [slots]) + (lostTenants.map { ["  ALL \($0)"] } ?? [])
             + undone.sorted().map {
                 "  any writes to \(GroupID($0)): the merge that makes it had not finished here, and is undone"

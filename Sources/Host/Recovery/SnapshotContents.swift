@@ -67,7 +67,7 @@ public struct SnapshotContents: ~Copyable {
 
     /// Call this after the last bytes. For the system group it returns the cluster's map.
     public mutating func finish() throws(Failure) -> BackupMap? {
-        guard loader.isComplete else { throw Failure(description: "it ends in the middle") }
+        guard loader.isComplete else { throw Failure(description: "it is truncated") }
         guard state.group == .system else {
             if let export {
                 state.resolveTransactions(committed: export.decisions.committed)

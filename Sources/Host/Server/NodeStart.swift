@@ -248,7 +248,7 @@ extension NodeHost {
         }
         log.warning(
             """
-            log-damaged reason="\(damage)" effect="cut behind batch \(repair.lastBatch), \
+            log-damaged reason="\(damage)" effect="truncated after batch \(repair.lastBatch), \
             \(repair.setAside.count) files set aside; what is lost comes from the peers, no vote before"
             """)
     }

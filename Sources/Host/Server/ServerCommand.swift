@@ -23,7 +23,7 @@ public enum ServerCommand {
         switch arguments.first {
         case "-h" where arguments.count > 1:
             complain(
-                "-h is not an option of the server: --bind sets its addresses, --help tells more")
+                "-h is not an option of the server: --bind sets its addresses, see --help")
             return failure
         case "--help", "-h":
             say(usage, to: STDOUT_FILENO)
@@ -227,7 +227,7 @@ public enum ServerCommand {
 
     private static let nothingNamed = """
         no configuration was named. Try 'skein-server conf/skein.conf', or '--port 6379' for a node on the \
-        defaults with its data in ./data; --help tells more
+        defaults with its data in ./data; see --help
         """
 
     private static let usage = """
@@ -236,19 +236,19 @@ public enum ServerCommand {
                skein-server --version | --help
 
         Starts a node with the configuration in FILE (- reads it from standard input). Directives on
-        the command line come after the file's, or stand alone; what is not said has its default:
+        the command line override the file, and also work without one. All others keep their defaults:
 
             skein-server conf/skein.conf --port 7000 --dir /var/lib/skein
             skein-server --port 7000
 
-        Without any argument it does not start: a node on the defaults, which serves an empty ./data,
-        is seldom what was meant.
+        At least one argument is required, because a node with default settings and an empty ./data
+        is rarely what you want.
 
-        conf/skein.conf explains every directive. --check-config reads everything, says what is
-        wrong with file, line and reason, and exits: 0 when the node would start with it.
-        It does not look at the data directory: 'skein check' does.
-        SIGTERM and SIGINT stop the node cleanly (the second one at once), SIGHUP opens the
-        logfile anew.
+        conf/skein.conf explains every directive. --check-config validates the configuration, reports
+        each problem with its file and line, and exits with 0 if the node would start.
+        It does not examine the data directory: use 'skein check' for that.
+        SIGTERM and SIGINT stop the node cleanly (a second signal stops it immediately). SIGHUP reopens
+        the log file.
         """
 }
 

@@ -177,7 +177,7 @@ extension Membership {
         }
         guard hello.floatBits == identity.floatBits else {
             return .refuse(
-                "its processor is of another architecture: INCRBYFLOAT would give another result there"
+                "it has a different CPU architecture, on which INCRBYFLOAT would give different results"
             )
         }
         if let map = map { return judge(hello, by: map, dialed: dialed, context) }
@@ -250,7 +250,7 @@ extension Membership {
             guard hello.membership != .bootstrapping, isMet || map.member(named: hello.name) != nil
             else {
                 return .refuse(
-                    "\(name) is not a member of this cluster: SKEIN.MEET makes it one")
+                    "\(name) is not a member of this cluster: add it with SKEIN.MEET")
             }
             if let reason = objection(toNamesake: hello, met: dialed) {
                 return .refuse(reason)

@@ -21,7 +21,7 @@ extension Membership {
             pendingJoins.begin(
                 host: host, clientPort: clientPort, peerPort: peerPort, avoiding: dialed,
                 now: context.now.boot)
-        else { return "ERR Too many nodes are being met already" }
+        else { return "ERR Too many nodes are already being added" }
         context.reconcile(at: context.now.boot)
         context.log(.notice, "meet addr=\(host):\(peerPort)")
         return nil
@@ -56,7 +56,8 @@ extension Membership {
         pendingJoins.forget(joined, now: context.now.boot)
         for pendingJoin in pendingJoins.all where pendingJoin.until <= context.now.boot {
             endJoin(
-                pendingJoin.number, reason: "no node that could join has answered there", &context)
+                pendingJoin.number, reason: "no node that is ready to join replied at this address",
+                &context)
         }
     }
 

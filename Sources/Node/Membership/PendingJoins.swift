@@ -67,7 +67,7 @@ public struct PendingJoins {
         }
         if all[at].obstacle.isEmpty {
             all[at].obstacle =
-                "no answer from \(all[at].host):\(all[at].peerPort) yet: check that the node runs and that this is its cluster-port"
+                "no reply from \(all[at].host):\(all[at].peerPort) yet: check that the node runs and that this is its cluster-port"
         }
         all[at].dialAt = now + PeerState.backoffMax
         return true

@@ -160,6 +160,6 @@ extension Roster {
             return "\(spoken), this node \(versions.inWords)"
         }
         guard let map, !theirs.contains(map.clusterVersion) else { return nil }
-        return "\(spoken), the cluster has come to version \(map.clusterVersion)"
+        return "\(spoken), but the cluster is at version \(map.clusterVersion)"
     }
 }

@@ -31,7 +31,7 @@ extension Engine {
                 index,
                 request.count == 4
                     ? "ERR Invalid bus port specified: \(request.shown(3))"
-                    : "ERR Invalid bus port: port + 10000 is none, name it")
+                    : "ERR Invalid bus port: port + 10000 is out of range, so specify the bus port")
         }
         guard Self.isHost(request.arguments[1]) else {
             return reply(index, "ERR Invalid node address specified: \(request.shown(1))")
@@ -97,7 +97,7 @@ extension Engine {
             return reply(index, "ERR The node is a witness, and has no keys to serve")
         }
         guard groups.replicas.holders(of: group, context).contains(target) else {
-            return reply(index, "ERR The node is no voter of the group")
+            return reply(index, "ERR The node is not a voter of the group")
         }
         groups.replicas.withControl {
             membership.requestTransfer(group, to: target, &$0, &peers, context)

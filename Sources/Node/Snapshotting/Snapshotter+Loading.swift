@@ -121,7 +121,7 @@ extension Snapshotter {
             let text =
                 groups[group].unread.contains { $0.index + 1 >= first }
                 ? "the state of \(group) cannot be loaded: \(reason). Nothing was removed: start the node again when its snapshots can be read"
-                : "the state of \(group) is lost: \(reason), and the log begins at entry \(first). 'skein check' tells what is damaged"
+                : "the state of \(group) is lost: \(reason), and the log begins at entry \(first). 'skein check' shows what is damaged"
             replicas[group].fail(text)
             context.fail(text)
             return
@@ -158,7 +158,7 @@ extension Snapshotter {
         let finished = taking.flatMap {
             $0.group == group && $0.isFinished ? $0.id : nil
         }
-        abandonSnapshot(of: group, reason: "the state is given up", &replicas, &peers, &context)
+        abandonSnapshot(of: group, reason: "the state is discarded", &replicas, &peers, &context)
         // The snapshot may have become durable before it was abandoned.
         if let finished { ask(.remove(finished)) }
         for stored in groups[group].durable { discard(stored.id) }

@@ -532,7 +532,7 @@ extension Snapshotter {
         } else if groups[group].receiving?.id == id {
             snapshotArrived(summary, &replicas, &peers, &context)
         } else if !groups[group].holds(id) {
-            context.log(.notice, "snapshot-dropped id=\(id) reason=\"it was given up\"")
+            context.log(.notice, "snapshot-dropped id=\(id) reason=\"it was abandoned\"")
             discardGivenUp(id)
         }
     }

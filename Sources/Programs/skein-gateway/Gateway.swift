@@ -32,7 +32,10 @@ struct Gateway: AsyncParsableCommand {
             """)
     var bind: [String] = ["127.0.0.1"]
 
-    @Flag(help: "End when standard input is closed: the node that started this gateway has ended.")
+    @Flag(
+        help:
+            "Exit when standard input is closed, which means that the node that started this gateway has exited."
+    )
     var endWithInput = false
 
     @Option(help: "The largest request body, in bytes.")
@@ -43,8 +46,8 @@ struct Gateway: AsyncParsableCommand {
 
     @Option(
         help: """
-            Close connections on which nothing happens for so many seconds. An upload can stand still for ten, until the \
-            cluster has a new leader.
+            Close connections that are idle for this many seconds. An upload can stall for ten \
+            seconds while the cluster elects a new leader.
             """)
     var idleTimeout = 60
 
@@ -93,13 +96,13 @@ struct Gateway: AsyncParsableCommand {
     func validate() throws {
         if Parent.secret == nil, tokens.jwtAlgorithm != nil || tls.callers.nameUsers {
             throw ValidationError(
-                "logins by JWT or by certificate need a gateway that its node has started")
+                "JWT and certificate authentication require a gateway that was started by its node")
         }
         guard (0...100).contains(otlpSamplePercent) else {
             throw ValidationError("--otlp-sample-percent must be from 0 to 100")
         }
         for port in port where !(1...65535).contains(port) {
-            throw ValidationError("\(port) is no port")
+            throw ValidationError("\(port) is not a valid port")
         }
         for (name, number) in [
             ("max-body", maxBody), ("max-connections", maxConnections),

@@ -132,7 +132,7 @@ struct Routes: Sendable {
         let limit = try query.integer("limit", in: 1...1000) ?? 100
         let cursor = query["cursor"] ?? "0"
         guard KeyPage.isCursor(cursor) else {
-            throw Failure(.badRequest, "\"cursor\" is not from an earlier answer")
+            throw Failure(.badRequest, "\"cursor\" is not from an earlier reply")
         }
         let prefix = query.bytes("prefix") ?? []
         let client = try await clients.client(for: request)

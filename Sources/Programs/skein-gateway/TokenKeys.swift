@@ -36,7 +36,7 @@ final class TokenKeys: @unchecked Sendable {
         case "ES384": family = .ecdsa(curve: "P-384", bits: 384)
         case "ES512": family = .ecdsa(curve: "P-521", bits: 521)
         case "EdDSA": family = .eddsa
-        default: throw ValidationError("\(algorithm) is no algorithm for JWT")
+        default: throw ValidationError("\(algorithm) is not a JWT algorithm")
         }
         digest = algorithm == "EdDSA" ? nil : EVP_get_digestbyname("SHA\(algorithm.suffix(3))")
         defer { ERR_clear_error() }
@@ -48,7 +48,7 @@ final class TokenKeys: @unchecked Sendable {
             }
         } else if isSet {
             guard case .array(let members) = JSONReader.object(in: Array(text.utf8))?["keys"] else {
-                throw ValidationError("the file is no JSON Web Key Set")
+                throw ValidationError("the file is not a JSON Web Key Set")
             }
             for member in members
             where ["", algorithm].contains(member["alg"].plain) && member["use"].plain != "enc" {

@@ -47,7 +47,7 @@ public struct ClusterChange: Sendable {
             guard ContinuousClock.now < deadline else {
                 throw AdminError(
                     .unavailable,
-                    "not done after \(seconds) seconds, and the cluster keeps trying: \(progress.text)"
+                    "not done after \(plural(seconds, "second")), but the cluster keeps trying: \(progress.text)"
                 )
             }
             try await Task.sleep(for: .milliseconds(250))
@@ -78,10 +78,10 @@ extension ClusterAdmin {
             }
             guard let found else {
                 throw AdminError(
-                    .refused, "\(address) is not being added any more: was it removed?")
+                    .refused, "\(address) is no longer being added: it may have been removed")
             }
             let votes =
-                "\(address): \(found.state), votes in \(found.voting) of \(found.groups) groups"
+                "\(address): \(found.state), votes in \(found.voting) of \(plural(found.groups, "group"))"
                 + (found.reading > 0 ? ", is a read replica of \(found.reading)" : "")
             switch found.state {
             case "refused":
@@ -89,7 +89,8 @@ extension ClusterAdmin {
             case "met":
                 return .init(
                     0, of: 1,
-                    "\(address): " + (found.obstacle.isEmpty ? "being looked for" : found.obstacle))
+                    "\(address): "
+                        + (found.obstacle.isEmpty ? "waiting for a connection" : found.obstacle))
             case "member":
                 // A node that has moved is a member at once, even if it does not accept the others yet.
                 let member = try await memberStatus().members.filter { $0.number == found.number }
@@ -97,7 +98,8 @@ extension ClusterAdmin {
                     guard let status = try? NodeStatus(outcome.get()) else { continue }
                     let peers = status.members.filter { $0.number != found.number }
                     if !peers.isEmpty, !peers.contains(where: \.isHeard) {
-                        return .init(0, of: 1, "\(address) reaches none of its peers: see its log")
+                        return .init(
+                            0, of: 1, "\(address) cannot reach any of its peers: see its log")
                     }
                 }
                 return .init(result: votes)
@@ -123,7 +125,7 @@ extension ClusterAdmin {
         let held = own.groupCount(on: found.number)
         _ = try await link.call(["SKEIN.FORGET", found.id])
         let result = ClusterChange.Progress(
-            result: "\(found.name) (\(found.number)) is no member any more")
+            result: "\(found.name) (\(found.number)) is no longer a member")
         return ClusterChange(title: "remove \(found.name)", warning: own.risk(ofRemoving: found)) {
             let status: NodeStatus
             do {
@@ -146,7 +148,7 @@ extension ClusterAdmin {
             return .init(
                 held - left, of: held + 1,
                 "\(found.name) is still in "
-                    + (left == 0 ? "the system group" : left == 1 ? "1 group" : "\(left) groups")
+                    + (left == 0 ? "the system group" : plural(left, "group"))
                     + (down.isEmpty ? "" : "; down: " + down.map(\.name).joined(separator: ", ")))
         }
     }
@@ -166,12 +168,12 @@ extension ClusterAdmin {
             if undo {
                 return .init(
                     line.voting, of: line.groups + 1,
-                    "\(found.name) votes in \(line.voting) of \(line.groups) groups")
+                    "\(found.name) votes in \(line.voting) of \(plural(line.groups, "group"))")
             }
             let left = try await memberStatus().groupCount(on: found.number)
             return .init(
                 held - left, of: held,
-                "\(found.name) still holds \(left == 1 ? "1 group" : "\(left) groups")")
+                "\(found.name) still holds \(plural(left, "group"))")
         }
     }
 
@@ -199,7 +201,8 @@ extension ClusterAdmin {
                 // Repeated, because the group's leader may have died with the request. It is refused if the map has
                 // changed since the listing.
                 _ = try? await link.call(["SKEIN.SPLIT", "\(group)", "\(first)"])
-                return .init(0, of: 2, "group \(group) waits for its replicas and transactions")
+                return .init(
+                    0, of: 2, "group \(group) is waiting for its replicas and transactions")
             }
             guard new["state"] != "new", new.integer("leader") > 0 else {
                 return .init(1, of: 2, "group \(new["number"]) is electing a leader")

@@ -43,7 +43,7 @@ extension ClusterAdmin {
             return .init(result: "group \(new["number"]) has the slots \(slots)")
         }
         guard owners.map({ $0["number"] }) == pair.map({ $0["number"] }) else {
-            throw AdminError(.refused, "another merge or a split has come first")
+            throw AdminError(.refused, "another merge or split changed the groups first")
         }
         // A repair or a failover may have cancelled it. It is not repeated needlessly, since each request is an event.
         if owners.allSatisfy({ $0["state"] == "settled" }) {
@@ -53,7 +53,7 @@ extension ClusterAdmin {
             }
         }
         return owners[0]["nodes"] == owners[1]["nodes"]
-            ? .init(1, of: 3, "the groups wait for their replicas and transactions")
-            : .init(0, of: 3, "the groups move to the same nodes")
+            ? .init(1, of: 3, "the groups are waiting for their replicas and transactions")
+            : .init(0, of: 3, "the groups are moving to the same nodes")
     }
 }

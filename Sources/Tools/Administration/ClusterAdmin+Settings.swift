@@ -51,7 +51,7 @@ extension ClusterAdmin {
     )
         async throws -> JSON
     {
-        guard !pairs.isEmpty else { throw AdminError(.invalid, "no directive is named") }
+        guard !pairs.isEmpty else { throw AdminError(.invalid, "no directive was given") }
         let own = try await memberStatus()
         let scopes = try await scopes()
         let local = pairs.filter { scopes[$0.name.lowercased()] != "cluster" }

@@ -18,7 +18,8 @@ public struct ClusterAdmin: Sendable {
     func memberStatus() async throws -> NodeStatus {
         let own = try await ownStatus()
         guard !own.members.isEmpty else {
-            throw AdminError(.unavailable, "the node there belongs to no cluster: \(own.reason)")
+            throw AdminError(
+                .unavailable, "the node at this address belongs to no cluster: \(own.reason)")
         }
         return own
     }

@@ -153,11 +153,11 @@ public struct ClusterEvent: Sendable {
         let group = name == "g0" ? "the system group" : "group \(name.dropFirst())"
         let address = self["addr"].isEmpty ? "" : " at \(self["addr"])"
         let user =
-            self["user"].isEmpty ? "A client that has gone" : "User \(self["user"])\(address)"
+            self["user"].isEmpty ? "A disconnected client" : "User \(self["user"])\(address)"
         let command = self["command"].uppercased().split(separator: "|").joined(separator: " ")
         switch kind {
         case "start": return "\(node) has started"
-        case "shutdown": return "\(node) shuts down"
+        case "shutdown": return "\(node) is shutting down"
         case "fatal": return "\(node) has stopped: \(String(decoding: details, as: UTF8.self))"
         case "genesis": return "The cluster was founded"
         case "joined": return "\(node) has joined the cluster"

@@ -8,7 +8,7 @@ extension ClusterStatus {
         for verdict in [Verdict.unavailable, .degraded] {
             let count = withKeys.count { $0.verdict == verdict }
             if count > 0 {
-                parts.append("\(count) of \(withKeys.count) groups \(verdict.rawValue)")
+                parts.append("\(count) of \(plural(withKeys.count, "group")) \(verdict.rawValue)")
             }
         }
         if groups.contains(where: { $0.number == 0 && $0.verdict == .unavailable }) {
@@ -62,9 +62,15 @@ extension ClusterStatus {
         }
     }
 
+    /// Whether copysets tell the operator anything: there are several, or some node is outside the only one.
+    public var hasCopysetsToShow: Bool {
+        let sets = copysets
+        return sets.count > 1 || (sets.count == 1 && sets[0].count < nodes.count)
+    }
+
     /// Sentences on the copysets, and on what the next node would add.
     public var growth: String {
-        let count = copysets.count == 1 ? "1 copyset." : "\(copysets.count) copysets."
+        let count = plural(copysets.count, "copyset") + "."
         // With several regions, what a node adds depends on where it is.
         guard let missing = nodesUntilCopyset, regions.count < 2 else { return count }
         guard missing > 1 else {
@@ -90,7 +96,7 @@ extension ClusterStatus {
         lines += nodes.filter(\.needsAttention).compactMap(\.remedy)
         if groups.contains(where: { $0.problems.first == "no majority" }) {
             lines.append(
-                "if these nodes are lost for good, skein recover saves what the others have: see docs/operating/recovery.md"
+                "if these nodes are permanently lost, skein recover can rebuild the cluster from the surviving nodes: see docs/operating/recovery.md"
             )
         }
         if let scarceMachines {
@@ -122,7 +128,7 @@ extension ClusterStatus {
         case "memory-full":
             "commands that add data get -OOM. Delete keys, give the nodes more memory, or allow eviction. After a restore, eviction is suspended: add the other nodes, and wait until the keys have spread"
         case "disk-full": "commands that add data get -MISCONF. Free disk space"
-        case "busy-script": "clients get -BUSY. SCRIPT KILL or FUNCTION KILL ends the script"
+        case "busy-script": "clients get -BUSY. SCRIPT KILL or FUNCTION KILL stops the script"
         case "client-pause": "writes wait until the pause ends, or until CLIENT UNPAUSE"
         case "no-clock":
             "commands wait for the cluster clock. Start the missing nodes, and check their clocks"
@@ -162,20 +168,20 @@ extension ClusterStatus.Node {
         let name = member.name
         let peers = (unheard + relayed).joined(separator: ", ")
         return switch state {
-        case "down": "\(name) does not reply. Start it, or remove it with skein node remove"
+        case "down": "\(name) is not responding. Start it, or remove it with skein node remove"
         case "unreachable":
-            "\(name) runs, but does not reply here. Check its client port and its log"
-        case "outside": "\(name) takes no part in the cluster. Its log says why"
+            "\(name) is running, but cannot be reached from here. Check its client port and its log"
+        case "outside": "\(name) is not participating in the cluster. See its log for the reason"
         case "disk-low", "disk-full":
             "\(name) is short of disk space. Free some, or enlarge its volume"
         case "disk-slow":
             "the disk of \(name) is too slow for a quorum to rely on. Check the device, or move its replicas with skein node drain"
         case "disk-stalled":
-            "the disk of \(name) does not respond. Repair it, or its replicas move to other nodes after node-replace-after"
+            "the disk of \(name) does not respond. Unless you repair it, its replicas move to other nodes after node-replace-after"
         case "files-deleted":
-            "the WAL of \(name) was deleted while it ran, so a restart would lose its data. Run skein backup now, and then replace the node"
+            "the WAL of \(name) was deleted while the node was running, so a restart would lose its data. Run skein backup now, and then replace the node"
         case "snapshot-overdue":
-            "\(name) cannot write snapshots, so its log grows. Look for snapshot-failed in its log"
+            "\(name) cannot write snapshots, so its WAL keeps growing. Look for snapshot-failed in its log"
         case "up" where !peers.isEmpty:
             "\(name) has no direct link to \(peers). Check the network between them"
         default: nil

@@ -326,7 +326,7 @@ public struct ClusterStatus: Sendable {
             }
             lag += lacking
         }
-        return lag > Self.lagMax ? "lagging by \(lag) entries" : nil
+        return lag > Self.lagMax ? "lagging by \(plural(lag, "entry", "entries"))" : nil
     }
 
     private func state(of node: Int) -> String {

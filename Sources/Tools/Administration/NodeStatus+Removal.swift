@@ -30,7 +30,7 @@ extension NodeStatus {
         var losses: [String] = []
         if after.copies < before.copies || after.voters < before.voters {
             losses.append(
-                "each key has \(after.copies == 1 ? "1 copy" : "\(after.copies) copies"), "
+                "each key has \(plural(after.copies, "copy", "copies")), "
                     + "though replication-factor is \(replicationFactor)")
         }
         if after.spare < before.spare {
@@ -39,7 +39,7 @@ extension NodeStatus {
                     ? "too few nodes are up for a majority"
                     : after.spare == 0
                         ? "the next failure of a node can make keys unavailable"
-                        : "only \(after.spare) more \(after.spare == 1 ? "node" : "nodes") may fail"
+                        : "only \(plural(after.spare, "more node")) may fail"
             )
         }
         guard !losses.isEmpty else { return nil }

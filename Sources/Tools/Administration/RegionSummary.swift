@@ -35,7 +35,7 @@ public struct RegionSummary: Sendable {
         isAtRisk = stopped.contains(where: \.mustSurviveRegion)
         let relevant = isAtRisk ? stopped.filter(\.mustSurviveRegion) : stopped
         let example = relevant.first { $0.number > 0 } ?? relevant.first
-        let more = stopped.count == 2 ? "1 more group" : "\(stopped.count - 1) more groups"
+        let more = plural(stopped.count - 1, "more group")
         reason = example.flatMap { Self.reason(why: $0, needs: name) }.map {
             stopped.count > 1 ? "\($0) (and \(more))" : $0
         }
@@ -59,7 +59,7 @@ public struct RegionSummary: Sendable {
             let left = elsewhere.count - causes.count
             guard 2 * left <= quorum.count else { continue }
             if group.isMoving { causes.append("a move is in progress") }
-            let text = "\(title) would keep \(left) of \(quorum.count) voters"
+            let text = "\(title) would keep \(left) of \(plural(quorum.count, "voter"))"
             return causes.isEmpty ? text : "\(text): \(causes.joined(separator: ", "))"
         }
         // Only a leader knows which voters are in sync.

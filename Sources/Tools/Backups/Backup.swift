@@ -1,3 +1,4 @@
+import Administration
 public import ArgumentParser
 internal import DataFiles
 import JSONCoding
@@ -6,43 +7,45 @@ public import ToolSupport
 /// `skein backup DIR`, `skein backup verify DIR`
 public struct Backup: ParsableCommand {
     public static let configuration = CommandConfiguration(
-        abstract: "Takes a backup of a running cluster, lists backups, or checks one.",
+        abstract: "Takes, lists and verifies full backups.",
         subcommands: [Take.self, List.self, Verify.self], defaultSubcommand: Take.self)
 
     /// `skein backup [take] DIR`
     public struct Take: ParsableCommand {
         public static let configuration = CommandConfiguration(
-            abstract: "Takes a backup of a running cluster into a new folder of DIR.",
+            abstract: "Backs up a running cluster into a new subdirectory of DIR.",
             discussion: """
-                Asks one member for its snapshots, the one that leads the fewest groups; if it fails, the next. \
-                The backup holds everything that was acknowledged before it was begun. Its file \
-                'manifest' says as of when.
+                Downloads snapshots from the node that leads the fewest groups, and tries the next \
+                node if that fails. The backup contains every write that was acknowledged before \
+                it started. Its 'manifest' file records the time.
 
-                A folder of DIR that is named by a time is a whole backup, always: an interrupted one \
-                leaves 'unfinished-...', which the next backup removes.
+                A subdirectory of DIR that is named after a time is always a complete backup. An \
+                interrupted backup leaves 'unfinished-...' behind, which the next backup removes.
 
-                A backup that is empty or drastically smaller than the one before is suspect. This \
-                warns of it, --keep removes no good backup for it, and 'skein restore' does not choose it.
+                A backup that is empty or much smaller than the previous one is suspect: this \
+                command prints a warning, --keep does not remove a good backup in its favor, and \
+                'skein restore' does not select it.
 
-                Exits with 0 when the backup is on the disk and was read back, and --keep has removed the old ones, \
-                else with 1. A backup that root takes is given to the owner of DIR.
+                Exits with 0 once the backup has been written to disk and read back, and --keep \
+                has removed the old backups. Otherwise exits with 1. When run as root, it makes \
+                the owner of DIR the owner of the backup.
                 """)
 
         @OptionGroup var member: Member
 
         @OptionGroup var encryption: Encryption
 
-        @Flag(help: "Write the backup unencrypted although the node encrypts its data.")
+        @Flag(help: "Write the backup unencrypted, even if the node encrypts its data.")
         var plaintext = false
 
         @Option(help: "Keep only this many backups in DIR.")
         var keep: Int?
 
-        @Flag(help: "The data was meant to shrink: compare later backups with this one.")
+        @Flag(help: "Accept that the data has shrunk, and compare later backups with this one.")
         var acceptShrinkage = false
 
         @Argument(
-            help: "The local directory of the backups; created if missing.", transform: localPath)
+            help: "The local backup directory. It is created if necessary.", transform: localPath)
         var directory: String
 
         public init() {}
@@ -60,7 +63,7 @@ public struct Backup: ParsableCommand {
                     try member.connect().info("server")["encryption_at_rest"] == "1"
                 {
                     throw ConnectionError(
-                        "the node encrypts its data: name --encryption-key-file, or say --plaintext"
+                        "the node encrypts its data: pass --encryption-key-file, or --plaintext for an unencrypted backup"
                     )
                 }
                 let folder = try BackupFolder(directory)
@@ -68,7 +71,7 @@ public struct Backup: ParsableCommand {
                 writer.acceptsShrinkage = acceptShrinkage
                 let (path, manifest) = try Self.take(through: member, into: writer, of: folder)
                 say(
-                    "\(path): \(manifest.keys) keys, \(FileSize(manifest.fileBytes)), of \(manifest.source)"
+                    "\(path): \(plural(manifest.keys, "key")), \(FileSize(manifest.fileBytes)), from \(manifest.source)"
                 )
                 outcome = "the backup was taken, but old ones could not be removed"
                 let series = try BackupSeries(directory)
@@ -125,7 +128,7 @@ public struct Backup: ParsableCommand {
         }
         if let shrinkage = newest.shrinkage {
             throw ConnectionError(
-                "the newest backup is suspect: \(shrinkage). Name the folder of the one that you want"
+                "the newest backup is suspect: \(shrinkage). Specify the directory of the backup that you want"
             )
         }
         warn(of: newest)
@@ -154,7 +157,7 @@ public struct Backup: ParsableCommand {
     /// `skein backup list DIR`
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Lists the backups in DIR, newest first, by their manifests alone.",
+            abstract: "Lists the backups in DIR, newest first. Reads only their manifests.",
             discussion: "Exits with 1 if a manifest cannot be read.")
 
         @OptionGroup var output: Output
@@ -198,17 +201,17 @@ public struct Backup: ParsableCommand {
     /// `skein backup verify DIR`
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Reads backups from the first byte to the last, and says what is damaged.",
+            abstract: "Reads backups in full and reports any damage.",
             discussion: """
-                Checks every checksum, and that a node could load what is there. Needs no cluster, and \
-                little memory.
+                Verifies every checksum, and that a node could load the data. It needs no running \
+                cluster and uses little memory.
 
-                Exits with 0 when all is whole, with 1 when something is damaged, with 2 when it cannot \
-                be looked at or there is no backup. With --newest, exits with 3 if that backup is whole \
-                but empty, or drastically smaller than the one before.
+                Exits with 0 if everything is intact, with 1 if something is damaged, and with 2 \
+                if the backups cannot be read or there are none. With --newest, exits with 3 if \
+                the newest backup is intact but is empty or much smaller than the previous one.
                 """)
 
-        @Flag(help: "Of several backups in DIR, check the newest only.")
+        @Flag(help: "Check only the newest backup in DIR.")
         var newest = false
 
         @OptionGroup var output: Output
@@ -239,7 +242,9 @@ public struct Backup: ParsableCommand {
             let check = withProgress("checking") { BackupCheck(path, keys: keys, progress: $0) }
             for problem in check.problems { say("\(path): \(problem)") }
             if let manifest = check.manifest, check.problems.isEmpty {
-                say("\(path): whole, \(manifest.keys) keys, \(FileSize(manifest.fileBytes))")
+                say(
+                    "\(path): intact, \(plural(manifest.keys, "key")), \(FileSize(manifest.fileBytes))"
+                )
             }
             let codes = check.problems.map { problem -> Int32 in
                 if case .damaged = problem { 1 } else { 2 }

@@ -79,7 +79,7 @@ public struct BackupCheck {
             map = file.map ?? map
             let found = BackupManifest.Group(file, slots: map?.slots(of: group.id.group.raw))
             guard found == group else {
-                throw .damaged("\(group.id.fileName) is not the file that the manifest names")
+                throw .damaged("\(group.id.fileName) does not match the manifest")
             }
             snapshots.append(file.summary)
             decisions.add(file.decisions)

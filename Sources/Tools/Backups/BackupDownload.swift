@@ -95,7 +95,7 @@ struct BackupDownload {
                 let failed = sources.filter { $0.address == failure.address }
                 sources.removeAll { $0.address == failure.address }
                 if failure.isPassing { sources += failed }
-                if let other = sources.first { complain("skein: going on with \(other.address)") }
+                if let other = sources.first { complain("skein: continuing with \(other.address)") }
             }
         }
         throw ConnectionError(
@@ -144,7 +144,7 @@ struct BackupDownload {
                 if !error.lacksGroup { throw error }
             }
         }
-        throw ConnectionError("no member could give group \(group)")
+        throw ConnectionError("no member could provide a snapshot of group \(group)")
     }
 
     /// Marks one moment in all groups.
@@ -196,7 +196,8 @@ struct BackupDownload {
             written = now
             progress.show(
                 copied.count, of: copied.of,
-                "group \(group): \(node.address) writes a snapshot, \(FileSize(written)) so far")
+                "group \(group): \(node.address) is writing a snapshot, \(FileSize(written)) so far"
+            )
             usleep(200_000)
         }
         throw Failure(

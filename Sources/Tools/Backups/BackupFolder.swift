@@ -20,7 +20,7 @@ public final class BackupFolder {
     public init(_ path: String) throws(BackupProblem) {
         self.path = path
         guard access("\(path)/\(DiskReserve.fileName)", F_OK) != 0 else {
-            throw .failed("\(path) holds a node's data: name another directory")
+            throw .failed("\(path) holds a node's data: choose another directory")
         }
         do throws(DataDirectoryError) { directory = try DataDirectory(path: path) } catch {
             if case .inUse(_, let process) = error {

@@ -87,13 +87,13 @@ extension BackupManifest {
     init(_ text: String) throws(ManifestError) {
         var lines = text.split(separator: "\n", omittingEmptySubsequences: false)
         guard let title = lines.first, title.hasPrefix(Self.title) else {
-            throw ManifestError("it is no manifest of a backup")
+            throw ManifestError("it is not a backup manifest")
         }
         guard title.dropFirst(Self.title.count) == "\(Self.format)" else {
-            throw ManifestError("\(title): a newer program has written it")
+            throw ManifestError("\(title): it was written by a newer version of Skein")
         }
         guard lines.popLast() == "", let end = lines.popLast(), end.hasPrefix("end ") else {
-            throw ManifestError("it ends too early")
+            throw ManifestError("it is truncated")
         }
         let body = lines.joined(separator: "\n") + "\n"
         guard end.dropFirst(4) == IntegerText.hexadecimal(CRC32C.checksum(Array(body.utf8).span))
@@ -119,7 +119,7 @@ extension BackupManifest {
                 acceptsShrinkage = fields.words.contains("shrinkage=accepted")
                 if (try? fields.text("order")) != nil { order = try fields.time("order") / 1000 }
             case "group": groups.append(try Group(fields))
-            default: throw ManifestError("a newer program has written it: '\(line)'")
+            default: throw ManifestError("it was written by a newer version of Skein: '\(line)'")
             }
         }
         guard groups.first?.id.group == .system else {
@@ -146,7 +146,7 @@ extension BackupManifest {
         {
             let text = try text(name)
             guard let number = T(text, radix: radix) else {
-                throw ManifestError("'\(name)=\(text)' is no number")
+                throw ManifestError("'\(name)=\(text)' is not a number")
             }
             return number
         }
@@ -155,7 +155,7 @@ extension BackupManifest {
             let text = try text(name)
             guard text != "-" else { return 0 }
             guard let time = UTCTime.milliseconds(text) else {
-                throw ManifestError("'\(name)=\(text)' is no time")
+                throw ManifestError("'\(name)=\(text)' is not a time")
             }
             return time
         }

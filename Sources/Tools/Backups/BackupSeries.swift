@@ -1,3 +1,5 @@
+import Administration
+
 /// The backups in a directory, each compared with those before it.
 ///
 /// A backup that is taken after a FLUSHALL, or of a cluster that has lost its directories, is intact but worthless. So one that
@@ -69,7 +71,7 @@ extension BackupManifest {
     fileprivate func shrinkage(from old: BackupManifest) -> (new: String, old: String)? {
         guard !acceptsShrinkage else { return nil }
         if keys == 0 && old.keys > 0 || keys < old.keys / 2 && old.keys - keys >= Self.lostKeysMin {
-            return ("\(keys) keys", "\(old.keys)")
+            return (plural(keys, "key"), "\(old.keys)")
         }
         guard fileBytes < old.fileBytes / 10, old.fileBytes - fileBytes >= Self.lostBytesMin else {
             return nil

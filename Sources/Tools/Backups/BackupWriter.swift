@@ -85,7 +85,7 @@ public final class BackupWriter {
         let file = try BackupFile(id, in: directory, of: map)
         if let found = file.map {
             if let map, map.cluster != found.cluster {
-                throw .failed("the nodes that were asked belong to two clusters")
+                throw .failed("the nodes belong to two different clusters")
             }
             map = found
         }
@@ -101,7 +101,7 @@ public final class BackupWriter {
     /// Writes the manifest; the backup is complete and on disk when this returns.
     public func finish(from source: String) throws(BackupProblem) -> BackupManifest {
         guard let map, groups.map(\.id.group.raw) == [0] + map.groups else {
-            throw .failed("the cluster's groups have changed meanwhile")
+            throw .failed("the cluster's groups changed during the backup")
         }
         let manifest = BackupManifest(
             cluster: map.cluster, clusterVersion: map.clusterVersion, source: source, began: began,

@@ -103,7 +103,7 @@ public struct DirectoryRestoration {
                 }
             }
             guard checked.contains(read) else {
-                throw BackupProblem.damaged("\(path) has changed while it was read")
+                throw BackupProblem.damaged("\(path) changed while it was being read")
             }
             do throws(SnapshotContents.Failure) { try division.endSource() } catch {
                 throw BackupProblem.failed(
@@ -125,7 +125,7 @@ public struct DirectoryRestoration {
         let copy = try files.execute(.finish(snapshot.id))
         guard copy?.rawChecksum == snapshot.rawChecksum else {
             throw BackupProblem.damaged(
-                "\(source.path(of: snapshot.id.fileName)) has changed while it was copied")
+                "\(source.path(of: snapshot.id.fileName)) changed while it was being copied")
         }
     }
 }

@@ -6,15 +6,15 @@ internal import ToolSupport
 /// `skein balance`
 struct Balance: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Shows which replicas and leaders move, and why.",
+        abstract: "Shows which replicas and leaders are moving, and why.",
         discussion: """
-            A cluster balances itself, so there is nothing to start: this lists the moves in progress, and those that \
-            will follow. It changes nothing, with or without --dry-run.
+            A cluster balances itself automatically. This command only lists the moves that are in \
+            progress or planned. It changes nothing, with or without --dry-run.
             """)
 
     @OptionGroup var member: Member
 
-    @Flag(help: "For those who expect to need it.")
+    @Flag(help: "Has no effect, because this command never changes anything.")
     var dryRun = false
 
     func run() throws {
@@ -29,7 +29,9 @@ struct Balance: ParsableCommand {
                 let unwell = groups.count { $0["health"].plain != "ok" }
                 // An unmet placement policy, for one, degrades the cluster while all replicas are up.
                 let detail =
-                    unwell == 0 ? "" : ", and \(unwell) of \(groups.count) groups need attention"
+                    unwell == 0
+                    ? ""
+                    : ", and \(unwell) of \(plural(groups.count, "group")) \(unwell == 1 ? "needs" : "need") attention"
                 lines.append("the cluster is \(health)\(detail): see 'skein status'")
             }
             guard !steps.isEmpty else {

@@ -8,7 +8,7 @@ struct Config: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Shows, changes and compares the directives of all nodes.",
         discussion:
-            "Exits with 1 if a node could not be asked or refused, and `diff` also if there are differences.",
+            "Exits with 1 if a node is unreachable or refuses the request. `diff` also exits with 1 if it finds differences.",
         subcommands: [Get.self, Put.self, Diff.self])
 
     struct Get: ParsableCommand {
@@ -77,7 +77,7 @@ struct Config: ParsableCommand {
     struct Diff: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract:
-                "Prints the directives in which the nodes differ, and those in which a node's file differs from the cluster."
+                "Prints the directives that differ between nodes, or between a node's configuration file and the cluster."
         )
 
         @OptionGroup var member: Member
@@ -124,7 +124,7 @@ struct Config: ParsableCommand {
 
     private static func requireAll(_ report: JSON) throws {
         for node in report["missing"].elements {
-            complain("skein: \(node.plain): the node cannot be asked")
+            complain("skein: \(node.plain): the node cannot be reached")
         }
         if !report["missing"].elements.isEmpty { throw ExitCode(1) }
     }

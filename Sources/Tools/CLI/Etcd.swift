@@ -11,8 +11,9 @@ struct Etcd: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Lists, creates, changes, deletes and restores etcd tenants.",
         discussion: """
-            A tenant is an independent etcd keyspace with ports of its own. A change exits with 1 if some node's port could \
-            not be set, opened, or written to its configuration file; the other nodes are changed nevertheless.
+            A tenant is an independent etcd keyspace with its own ports. A change exits with 1 if \
+            a node's port could not be set, opened or saved in its configuration file. The change \
+            still applies to the other nodes.
             """,
         subcommands: [List.self, Create.self, Change.self, Delete.self, Restore.self])
 
@@ -53,13 +54,14 @@ struct Etcd: ParsableCommand {
         var etcdPort: UInt16?
 
         @Option(
-            help: "The size with history at which puts are refused, such as 512mb. At first 2gb.",
+            help:
+                "The size, including history, at which puts are refused, such as 512mb. New tenants get 2gb.",
             transform: Self.bytes)
         var quota: Int?
 
         @Option(
             help:
-                "Compact history that is older, such as 90s, 15m, 2h or 1d. At first 0, which is never.",
+                "Compact history older than this, such as 90s, 15m, 2h or 1d. New tenants get 0, which never compacts.",
             transform: Self.seconds)
         var retention: Int?
 
@@ -134,8 +136,8 @@ struct Etcd: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Deletes a tenant with its keys, history and leases, and closes its ports.",
             discussion: """
-                This asks first. Without a terminal it refuses, unless --yes is given. It also refuses if a key changes \
-                before the deletion is executed.
+                Asks for confirmation first. Without a terminal, --yes is required. The deletion \
+                is also refused if a key changes before it is executed.
                 """)
 
         @Argument(help: "The tenant.")
@@ -148,7 +150,10 @@ struct Etcd: ParsableCommand {
 
         func run() throws {
             let seen = try member.administer { try await $0.knownTenant(name) }
-            if !yes { try confirm("\(name) has \(seen.keys) keys and \(seen.leases) leases") }
+            if !yes {
+                try confirm(
+                    "\(name) has \(plural(seen.keys, "key")) and \(plural(seen.leases, "lease"))")
+            }
             let report = try member.administer { try await $0.deleteTenant(name, seen: seen) }
             let isRecreated = report["recreated"].plain == "true"
             if isRecreated {
@@ -160,7 +165,7 @@ struct Etcd: ParsableCommand {
 
         private func confirm(_ contents: String) throws {
             guard isatty(STDIN_FILENO) == 1 else {
-                throw Output.failure("nothing was deleted: \(contents). Say --yes")
+                throw Output.failure("nothing was deleted: \(contents). Pass --yes to confirm")
             }
             guard isConfirmed("warning: \(contents)\nDelete it?") else {
                 throw Output.failure("nothing was deleted")
@@ -171,7 +176,7 @@ struct Etcd: ParsableCommand {
     struct Restore: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract:
-                "Loads a file that etcdctl snapshot save has got from Skein into an empty tenant.",
+                "Loads a snapshot into an empty tenant. It must have been saved from Skein with etcdctl snapshot save.",
             discussion: """
                 The whole file is verified first. Keys keep their revisions, versions and leases. The tenant's revision \
                 jumps ahead and all history counts as compacted, so that clients drop their caches.
@@ -199,7 +204,7 @@ struct Etcd: ParsableCommand {
                     "saved_revision": .integer(snapshot.revision), "revision": .integer(revision),
                 ]) {
                     [
-                        "restored \(loaded.keys) keys and \(loaded.leases) leases of revision \(snapshot.revision); \(name) is at revision \(revision)"
+                        "restored \(plural(loaded.keys, "key")) and \(plural(loaded.leases, "lease")) of revision \(snapshot.revision); \(name) is at revision \(revision)"
                     ]
                 }
             } catch { throw Output.failure("\(error)") }

@@ -9,8 +9,9 @@ struct Events: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Lists recent elections, failures, moves, flushes and changes of settings.",
         discussion: """
-            Each node keeps its last 1000 events, also across restarts. This merges those of all nodes that reply, oldest \
-            first, and needs no majority. A warning names the nodes that do not reply: what only they have seen is absent.
+            Each node keeps its last 1000 events, even across restarts. This command merges the \
+            events of all reachable nodes, oldest first, and works without a majority. A warning \
+            lists any unreachable nodes, whose events may be missing.
 
             With --follow and -o json, it prints one event per line.
             """)
@@ -19,14 +20,15 @@ struct Events: ParsableCommand {
 
     @Option(
         help:
-            "Only events since then: 90s, 15m, 2h or 1d ago, or a time such as 2026-12-18T01:00:00Z."
+            "Show only events since this time: 90s, 15m, 2h or 1d ago, or a time such as 2026-12-18T01:00:00Z."
     )
     var since: String?
 
-    @Option(help: "Only events of these kinds, with commas or repeated.")
+    @Option(
+        help: "Show only events of these kinds. Separate them with commas, or repeat the option.")
     var kind: [String] = []
 
-    @Flag(name: .shortAndLong, help: "Go on printing new events, also through outages.")
+    @Flag(name: .shortAndLong, help: "Keep printing new events, even across outages.")
     var follow = false
 
     func validate() throws { _ = try seconds() }
@@ -122,7 +124,7 @@ struct Events: ParsableCommand {
     private static func warn(of missing: [String]) {
         guard !missing.isEmpty else { return }
         complain(
-            "warning: no reply from \(missing.joined(separator: ", ")), so events may be absent")
+            "warning: no reply from \(missing.joined(separator: ", ")), so events may be missing")
     }
 
     private static func line(_ event: ClusterEvent) -> String {

@@ -7,7 +7,7 @@ internal import ToolSupport
 struct Group: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract:
-            "Lists, splits and merges the groups that the keys of a running cluster are divided into.",
+            "Lists, splits and merges the groups (shards) of a running cluster.",
         subcommands: [List.self, Split.self, Merge.self])
 
     /// `skein group list`
@@ -48,8 +48,9 @@ struct Group: ParsableCommand {
             abstract:
                 "Gives half of a group's slots to a new group, so that other nodes can take it.",
             discussion: """
-                Sends SKEIN.SPLIT, and waits until the new group serves. From then on, a command whose keys are in both \
-                groups takes several syncs. Unless auto-merge is off, groups that are not needed are merged again later.
+                Sends SKEIN.SPLIT, and waits until the new group is available. Afterwards, a \
+                command with keys in both groups needs several fsyncs. Unless auto-merge is off, \
+                groups that are not needed are merged again later.
                 """)
 
         @OptionGroup var member: Member
@@ -59,11 +60,11 @@ struct Group: ParsableCommand {
 
         @Option(
             help:
-                "The first slot of the new group, a multiple of 128; the middle if it is not given."
+                "The first slot of the new group, a multiple of 128. Default: the middle of the group's range."
         )
         var at: Int?
 
-        @Option(help: "Seconds to wait for.")
+        @Option(help: "How many seconds to wait.")
         var wait: Seconds = 60
 
         func run() throws {
@@ -74,11 +75,12 @@ struct Group: ParsableCommand {
     /// `skein group merge GROUP OTHER`
     struct Merge: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Replaces two groups with adjacent slots by one.",
+            abstract: "Merges two groups with adjacent slots into one.",
             discussion: """
-                Sends SKEIN.MERGE, and waits until the new group serves. It gets a new number. If the two are on different \
-                nodes, the smaller one moves first. Unless auto-split is off, a group that is too large, or that the \
-                nodes should share, is split again within seconds.
+                Sends SKEIN.MERGE, and waits until the merged group is available under a new \
+                number. If the two groups are on different nodes, the smaller one moves first. \
+                Unless auto-split is off, the group is split again within seconds if it is too \
+                large or should be spread over more nodes.
                 """)
 
         @OptionGroup var member: Member
@@ -89,7 +91,7 @@ struct Group: ParsableCommand {
         @Argument(help: "The number of the group before or after it in 'skein group list'.")
         var other: Int
 
-        @Option(help: "Seconds to wait for.")
+        @Option(help: "How many seconds to wait.")
         var wait: Seconds = 600
 
         func run() throws {

@@ -10,8 +10,9 @@ struct Get: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Prints the value of a key of any type.",
         discussion: """
-            A string or JSON document goes into a pipe or file byte for byte, without a line break. Collections take \
-            a line for each element. Exits with 3 if there is no such key.
+            A string or JSON document is written to a pipe or file byte for byte, without a \
+            trailing newline. Collections are printed with one element per line. Exits with 3 if \
+            the key does not exist.
             """)
 
     @OptionGroup var database: Database
@@ -166,7 +167,7 @@ struct Put: ParsableCommand {
 struct Delete: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "del",
-        abstract: "Deletes keys of any type at once, and prints how many there were.")
+        abstract: "Deletes keys of any type, and prints how many were deleted.")
 
     @OptionGroup var database: Database
 
@@ -183,15 +184,15 @@ struct List: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Lists the keys that begin with a prefix.",
         discussion:
-            "They are in order, unless the nodes have 'ordered-index no'. JSON has an object per line."
+            "Keys are sorted, unless the nodes have 'ordered-index no'. JSON output has one object per line."
     )
 
     @OptionGroup var database: Database
 
-    @Option(help: "Stop after so many keys.")
+    @Option(help: "Stop after this many keys.")
     var limit: Int?
 
-    @Argument(help: "What the keys begin with; all if it is not given.") var prefix = ""
+    @Argument(help: "The key prefix. Default: all keys.") var prefix = ""
 
     func validate() throws {
         guard limit ?? 1 > 0 else { throw ValidationError("--limit must be 1 or more.") }
@@ -244,20 +245,21 @@ struct Watch: ParsableCommand {
         abstract:
             "Prints the changes of the keys that begin with a prefix, until it is interrupted.",
         discussion: """
-            Each acknowledged change is printed once, and those of a key in order, also across failovers. A line \
-            'gap' says that changes were lost. Give several addresses to survive the loss of a node. JSON has an object \
-            per line, with the cursor after it.
+            Each acknowledged change is printed once, and the changes to a key are printed in \
+            order, even across failovers. A 'gap' line means that changes were lost. Give several \
+            addresses to survive the loss of a node. JSON output has one object per line, with the \
+            cursor to resume from.
             """)
 
     @OptionGroup var database: Database
 
-    @Option(help: "Resume behind the change with this cursor.")
+    @Option(help: "Resume after the change with this cursor.")
     var after: String?
 
-    @Option(help: "Stop after so many changes.")
+    @Option(help: "Stop after this many changes.")
     var limit: Int?
 
-    @Argument(help: "What the keys begin with; all if it is not given.") var prefix = ""
+    @Argument(help: "The key prefix. Default: all keys.") var prefix = ""
 
     func validate() throws {
         guard limit ?? 1 > 0 else { throw ValidationError("--limit must be 1 or more.") }

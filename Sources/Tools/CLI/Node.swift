@@ -9,29 +9,30 @@ struct Node: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Adds, removes, drains and lists the nodes of a running cluster.",
         discussion: """
-            Talks to the client port of any member. Give a node's name. Its 40-digit id works too, and so \
-            does its number, unless another node's name ends in that number.
+            Connects to the client port of any member. Identify a node by its name, its 40-digit \
+            id or its number. A number is not accepted if another node's name ends in that number.
             """,
         subcommands: [Add.self, Remove.self, Drain.self, List.self, TransferLeader.self])
 
     /// `skein node add HOST:PORT`
     struct Add: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Makes a node a member that waits with 'join yes' and an empty directory.",
+            abstract: "Adds a node that was started with 'join yes' and an empty data directory.",
             discussion: """
-                Sends SKEIN.MEET, and waits until the node is a member and has the groups that it is to hold; \
-                with 0 seconds to wait it returns when the node is being looked for.
+                Sends SKEIN.MEET, and waits until the node is a member and has received its \
+                replicas. If the time to wait is 0, it returns as soon as the cluster starts \
+                connecting to the node.
                 """)
 
         @OptionGroup var member: Member
 
-        @Argument(help: "The new node's address and port for clients.")
+        @Argument(help: "The new node's address and client port.")
         var address: String
 
-        @Option(help: "Its port for nodes; the port for clients + 10000 if it is not given.")
+        @Option(help: "The new node's cluster port. Default: its client port + 10000.")
         var clusterPort: Int?
 
-        @Option(help: "Seconds to wait for.")
+        @Option(help: "How many seconds to wait.")
         var wait: Seconds = 600
 
         func validate() throws {
@@ -50,13 +51,14 @@ struct Node: ParsableCommand {
     /// `skein node remove NODE`
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Removes a node from every group and from the cluster, dead or alive.",
+            abstract: "Removes a node from the cluster, whether it is running or not.",
             discussion: """
-                Sends SKEIN.FORGET, and waits until the node is removed. Its leaderships are transferred \
-                first. A removed node refuses all clients, even after a restart.
+                Sends SKEIN.FORGET, and waits until the node is removed. The groups that it leads \
+                get new leaders first. A removed node refuses all clients, even after a restart.
 
-                If keys would have fewer copies than replication-factor, or the cluster would survive fewer \
-                failures, this asks first. Without a terminal it then refuses, unless --yes is given.
+                Asks for confirmation if keys would have fewer copies than replication-factor, or \
+                if the cluster would tolerate fewer failures. Without a terminal, such a removal \
+                requires --yes.
                 """)
 
         @OptionGroup var member: Member
@@ -64,10 +66,12 @@ struct Node: ParsableCommand {
         @Argument(help: "The node.")
         var node: String
 
-        @Option(help: "Seconds to wait for.")
+        @Option(help: "How many seconds to wait.")
         var wait: Seconds = 60
 
-        @Flag(name: .shortAndLong, help: "Do not ask, even if the cluster loses redundancy.")
+        @Flag(
+            name: .shortAndLong,
+            help: "Do not ask for confirmation, even if the cluster loses redundancy.")
         var yes = false
 
         func run() throws {
@@ -80,7 +84,7 @@ struct Node: ParsableCommand {
         private func confirm(_ risk: String) throws {
             guard isatty(STDIN_FILENO) == 1 else {
                 throw Output.failure(
-                    "nothing was removed: \(risk). Add a node first, or say --yes")
+                    "nothing was removed: \(risk). Add a node first, or pass --yes")
             }
             guard isConfirmed("warning: \(risk)\nRemove it anyway?") else {
                 throw Output.failure("nothing was removed")
@@ -91,10 +95,11 @@ struct Node: ParsableCommand {
     /// `skein node drain NODE`
     struct Drain: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Moves all data off a node, which stays a member: for maintenance.",
+            abstract: "Moves all data off a node for maintenance. The node remains a member.",
             discussion: """
-                Sends SKEIN.DRAIN, and waits until other nodes hold and lead all groups. The node still serves clients. \
-                With --undo it gets its share of the groups again.
+                Sends SKEIN.DRAIN, and waits until all replicas and leaders have moved to other \
+                nodes. The drained node still serves clients. With --undo, it gets its share of \
+                the groups back.
                 """)
 
         @OptionGroup var member: Member
@@ -105,7 +110,7 @@ struct Node: ParsableCommand {
         @Flag(help: "Let the node hold groups again.")
         var undo = false
 
-        @Option(help: "Seconds to wait for.")
+        @Option(help: "How many seconds to wait.")
         var wait: Seconds = 600
 
         func run() throws {
@@ -116,10 +121,11 @@ struct Node: ParsableCommand {
     /// `skein node list`
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Lists the nodes, as the member that is asked knows them.",
+            abstract: "Lists the nodes, as seen by the member that you connect to.",
             discussion: """
-                LEADS: the groups that the node leads; 0 is the group of the cluster itself. LAG: how many \
-                entries of a group's log it lacks at most, as the groups' leaders tell; "?" if they do not.
+                LEADS lists the groups that the node leads; 0 is the system group. LAG is the \
+                largest number of log entries by which the node is behind in any group, or "?" if \
+                the leaders do not report it.
                 """)
 
         @OptionGroup var member: Member
@@ -154,7 +160,7 @@ struct Node: ParsableCommand {
     /// `skein node transfer-leader GROUP NODE`
     struct TransferLeader: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Lets a node lead a group; 0 is the group of the cluster itself.")
+            abstract: "Transfers the leadership of a group to a node. Group 0 is the system group.")
 
         @OptionGroup var member: Member
 

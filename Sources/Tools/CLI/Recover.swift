@@ -7,31 +7,34 @@ internal import ToolSupport
 struct Recover: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract:
-            "Brings back a cluster that has lost its majority, or that a command crashes at every start.",
+            "Recovers a cluster that has lost its majority, or that crashes on the same command at every start.",
         discussion: """
-            For a cluster that has lost the majority of its directories for good. Without --force it \
-            only prints what the directory holds, and what may be lost by going on from it: run it on \
-            every directory that is left, and take the best. Keep a copy.
+            Use this when a majority of the cluster's data directories is permanently lost. \
+            Without --force, it only prints what the directory contains and what may be lost by \
+            recovering from it. Run it on every surviving directory, choose the most complete one, \
+            and keep a copy.
 
-            With --force the directory becomes that of a new cluster, with this node as its only \
-            member. Then start the node with 'join yes' in place of 'initial-cluster': it serves, and other \
-            nodes can be added. The old members, should they come back, are refused, and refuse it; they \
-            must not serve clients any more.
+            With --force, it converts the directory into a new single-node cluster. Start the node \
+            with 'join yes' instead of 'initial-cluster', and then add other nodes. If the old \
+            members come back, they and the new cluster refuse each other. Make sure that they no \
+            longer serve clients.
 
-            With more nodes than replication-factor, no directory has all groups. Then name all that are \
-            left, and a new one with --into. It gets the newest copy of each group; the others stay as \
-            they are. If all copies of some groups are lost, --without-lost-slots saves the other groups.
+            If the cluster had more nodes than replication-factor, no single directory has all \
+            groups. In that case list all surviving directories, and name a new one with --into. \
+            It receives the newest copy of each group, and the others are not modified. If every \
+            copy of some groups is lost, --without-lost-slots recovers the remaining groups.
 
-            With --skip-command the cluster keeps its nodes. Stop the client that sends the command, and all \
-            nodes. Run this on the directory of every node, first without --force to see the command. Then \
-            start the nodes. Only that command is lost.
+            With --skip-command, the cluster keeps its nodes. Stop the client that sends the \
+            command, and stop all nodes. Run this on every node's directory, first without --force \
+            to see the command. Then start the nodes. Only the skipped command is lost.
 
-            Exits with 0 when it is done, or could be; with 1 when the directory is of no use for it; \
-            with 2 when it cannot be looked at or written.
+            Exits with 0 if the recovery succeeded or would succeed, with 1 if the directory \
+            cannot be used for it, and with 2 if the directory cannot be read or written.
             """)
 
     @Argument(
-        help: "The directories: what 'dir' says in the nodes' configurations.", transform: localPath
+        help: "The data directories, as set by 'dir' in each node's configuration.",
+        transform: localPath
     )
     var directories: [String]
 
@@ -42,18 +45,21 @@ struct Recover: ParsableCommand {
     @Option(help: "An empty or new directory for the new cluster's node.", transform: localPath)
     var into: String?
 
-    @Flag(help: "With --into: the slots of groups that no directory holds begin without keys.")
+    @Flag(
+        help:
+            "With --into: recover even if some groups are in none of the directories. Their slots start empty."
+    )
     var withoutLostSlots = false
 
     @Flag(help: "Do it.")
     var force = false
 
-    @Option(help: "The node's name in the new cluster; as before if it is not given.")
+    @Option(help: "The node's name in the new cluster. Default: its old name.")
     var nodeName: String?
 
     @Option(
         help: ArgumentHelp(
-            "The command not to execute: group, entry and position from the line 'crashed' in a node's log.",
+            "The command to skip: the group, entry and position from the 'crashed' line in a node's log.",
             valueName: "group:index:n"))
     var skipCommand: String?
 
@@ -66,7 +72,7 @@ struct Recover: ParsableCommand {
             throw ValidationError("--without-lost-slots needs --into DIR")
         }
         guard directories.count == 1 || into != nil else {
-            throw ValidationError("Several directories need a new one to go into: --into DIR")
+            throw ValidationError("To combine several directories, name a new one with --into DIR")
         }
     }
 
@@ -105,7 +111,8 @@ struct Recover: ParsableCommand {
             guard force else {
                 let effect =
                     skipCommand == nil
-                    ? "becomes the cluster of \(name) alone" : "node skips \(name)"
+                    ? "directory becomes a new cluster with \(name) as its only node"
+                    : "node skips \(name)"
                 say("nothing was changed; with --force this \(effect)")
                 return report("possible", name)
             }
@@ -122,7 +129,7 @@ struct Recover: ParsableCommand {
                     node-name \(name)
                     join yes
                 """)
-            if let into { say("'dir' must name \(into)") }
+            if let into { say("set 'dir' to \(into)") }
         }
     }
 }

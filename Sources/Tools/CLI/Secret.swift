@@ -7,10 +7,11 @@ internal import ToolSupport
 /// `skein secret`
 struct Secret: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Makes and rotates the file of cluster-secret-file or encryption-key-file.",
+        abstract: "Creates and rotates the keys in cluster-secret-file or encryption-key-file.",
         discussion: """
-            A node uses the first key in the file, and accepts all. To rotate the cluster secret, run add, promote and retire \
-            in this order. After each, copy the file to all nodes, and wait until all have logged credentials-reloaded.
+            A node uses the first key in the file, and accepts all of them. To rotate the cluster \
+            secret, run add, promote and retire in this order. After each step, copy the file to \
+            all nodes, and wait until every node has logged credentials-reloaded.
             """,
         subcommands: [New.self, Add.self, Promote.self, Retire.self])
 
@@ -56,7 +57,7 @@ struct Secret: ParsableCommand {
 
     struct Promote: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Begins to use the last key. The others are still accepted.")
+            abstract: "Makes the last key the active one. The others are still accepted.")
 
         @Argument(transform: localPath) var file: String
 
@@ -73,10 +74,11 @@ struct Secret: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Removes all keys but the one in use.",
             discussion: """
-                Refuses if a node's data directory or archive cannot be opened with the remaining key. It checks the nodes that \
-                name the file: those that run on this machine, and those with a .conf file beside it or in /etc/skein. \
-                If it finds no node, or one is stopped, it saves the old keys in FILE.before-FINGERPRINT. \
-                Keep a copy of the old keys for as long as full backups need them.
+                Refuses if a node's data directory or archive cannot be opened with the remaining \
+                key. It checks the nodes that use the file and that either run on this machine or \
+                have a .conf file next to it or in /etc/skein. If it finds no node, or a node is \
+                stopped, it saves the old keys in FILE.before-FINGERPRINT. Keep a copy of the old \
+                keys for as long as full backups need them.
                 """)
 
         @Argument(transform: localPath) var file: String
@@ -84,10 +86,11 @@ struct Secret: ParsableCommand {
         @Option(help: "Also check the node with this configuration file.", transform: localPath)
         var config: [String] = []
 
-        @Flag(help: "Check nothing, and save no old key.")
+        @Flag(help: "Skip the checks, and do not save the old keys.")
         var force = false
 
-        @OptionGroup(title: "Login, to ask a running node for its archive") var login: Login
+        @OptionGroup(title: "Authentication, to ask a running node for its archive") var login:
+            Login
         @OptionGroup var output: Output
 
         func run() throws {

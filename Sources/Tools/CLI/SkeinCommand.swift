@@ -15,8 +15,10 @@ public struct SkeinCommand: ParsableCommand {
     public static let configuration = CommandConfiguration(
         commandName: "skein", abstract: "Uses and administers a Skein cluster.",
         discussion: """
-            Exits with 0 on success, with 1 on failure, and with 64 for wrong arguments. Subcommands that have further \
-            codes explain them. With -o json, each prints its result, or an object with "error", to standard output.
+            Exits with 0 on success, with 1 on failure, and with 64 for invalid arguments. Some \
+            subcommands have additional exit codes, which their help describes. With -o json, \
+            every subcommand prints its result, or an object with an "error" field, to standard \
+            output.
             """,
         version: "skein \(buildVersion)",
         subcommands: [
@@ -66,20 +68,22 @@ struct Check: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Verifies a stopped node's data directory and prints what it finds.",
         discussion: """
-            Reads the whole log and every snapshot; changes nothing. Exits with 0 when all is sound, \
-            with 1 when something is damaged, with 2 when the directory cannot be looked at.
+            Reads the entire log and every snapshot, and changes nothing. Exits with 0 if \
+            everything is intact, with 1 if something is damaged, and with 2 if the directory \
+            cannot be read.
 
-            With --repair it does what is safe and says what it gave up: it removes snapshots that are \
-            damaged and not needed, and cuts a damaged log as a start of the node would, if the \
-            cluster has other members to give back what was lost. What only this directory can have \
-            is left as it is.
+            With --repair, it makes the repairs that are safe and reports what it discarded. It \
+            removes damaged snapshots that are not needed. If other members can supply the lost \
+            entries, it also truncates a damaged log, as the node would at startup. Data that \
+            exists only in this directory is left untouched.
             """)
 
     @Argument(
-        help: "The directory: what `dir` says in the node's configuration.", transform: localPath)
+        help: "The data directory, as set by `dir` in the node's configuration.",
+        transform: localPath)
     var directory: String
 
-    @Flag(help: "Repair what can be repaired without a loss.")
+    @Flag(help: "Repair what can be repaired without losing data.")
     var repair = false
 
     @OptionGroup var encryption: Encryption
@@ -97,7 +101,7 @@ struct Check: ParsableCommand {
             "problems": JSON(check.problems.map { "\($0)" }), "repair": repaired,
         ]) {
             check.lines + check.problems.map { "damaged: \($0)" }
-                + [check.problems.isEmpty ? "sound" : "\(check.problems.count) problems"]
+                + [check.problems.isEmpty ? "sound" : plural(check.problems.count, "problem")]
         }
         if !check.problems.isEmpty { throw ExitCode(1) }
     }
@@ -107,7 +111,7 @@ struct Check: ParsableCommand {
         do {
             let repair = try DirectoryRepair(directory, keys: encryption.keys)
             for line in repair.lines { say("repair: \(line)") }
-            for loss in repair.losses { say("given up: \(loss)") }
+            for loss in repair.losses { say("discarded: \(loss)") }
             for refusal in repair.refusals { say("not repaired: \(refusal)") }
             return [
                 "done": JSON(repair.lines), "given_up": JSON(repair.losses.map { "\($0)" }),

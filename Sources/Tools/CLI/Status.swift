@@ -6,15 +6,18 @@ internal import ToolSupport
 /// `skein status`
 struct Status: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Tells whether the data is safe right now.",
+        abstract: "Shows the health of the cluster, and whether a node can be stopped safely.",
         discussion: """
-            Asks every node for its own state, and prints a verdict, the nodes, and the groups that need attention. \
-            Exits with 0 if the cluster is healthy, with 1 if it is degraded, and with 2 if some group is unavailable \
-            or the member cannot be asked. A cluster is also degraded while it refuses writes, or has too few nodes for \
-            its replication-factor, or does not meet its placement policy. For each region, it says whether the cluster \
-            would survive its loss now.
+            Asks every node for its state, and prints the overall health, the nodes, and any \
+            groups that need attention. For each region, it shows whether the cluster would \
+            currently survive the loss of that region.
 
-            With --wait the exit code says only whether a node can be stopped safely.
+            Exits with 0 if the cluster is healthy, with 1 if it is degraded, and with 2 if a \
+            group is unavailable or the member cannot be reached. A cluster also counts as \
+            degraded while it refuses writes, has too few nodes for its replication-factor, or \
+            does not meet its placement policy.
+
+            With --wait, the exit code only indicates whether a node can be stopped safely.
             """)
 
     @OptionGroup var member: Member
@@ -131,7 +134,8 @@ struct Status: ParsableCommand {
         }
         let hasStorage = status.nodes.contains { $0.storage != nil }
         let hasReaders = status.nodes.contains { $0.readReplicas > 0 }
-        var columns = ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS", "COPYSET"]
+        var columns = ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS"]
+        if status.hasCopysetsToShow { columns.append("COPYSET") }
         if hasReaders { columns.append("READ REPLICAS") }
         if hasStorage { columns += ["STORAGE", "COLD", "HIT RATE", "LOAD P99"] }
         if hasLabels { columns += ["HOST", "ZONE"] }
@@ -142,14 +146,17 @@ struct Status: ParsableCommand {
                 var row: [String] = [
                     node.member.name, node.member.address, state(of: node), "\(node.replicas)",
                     node.state == "unreachable" ? "?" : "\(node.leaders)",
-                    node.member.copyset.map { "\($0)" } ?? "",
                 ]
+                if status.hasCopysetsToShow {
+                    row.append(node.member.copyset.map { "\($0)" } ?? "")
+                }
                 if hasReaders { row.append("\(node.readReplicas)") }
                 if hasStorage { row += storage(of: node) }
                 if hasLabels { row += [node.member.machine, node.member.zone] }
                 return status.regions.isEmpty ? row : row + [node.member.region]
             })
-        lines.append(status.growth)
+        // Advice on adding nodes would distract from a problem.
+        if status.hasCopysetsToShow, status.verdict == .healthy { lines.append(status.growth) }
         if let policy = status.policy { lines.append(policy.line) }
         if let archive = status.archive { lines.append(archive.line) }
         if let standby = status.standby { lines.append(standby.line) }
@@ -167,7 +174,7 @@ struct Status: ParsableCommand {
         }
         for node in status.nodes where !node.fileDiffers.isEmpty {
             lines.append(
-                "\(node.member.name): its file differs from the cluster in \(node.fileDiffers.joined(separator: ", ")) (skein config diff)"
+                "\(node.member.name): its configuration file differs from the cluster in \(node.fileDiffers.joined(separator: ", ")) (skein config diff)"
             )
         }
         lines += regionLines(status) + tenantLines(status)

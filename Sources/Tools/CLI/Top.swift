@@ -9,7 +9,7 @@ struct Top: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Shows the load of the cluster, its nodes, groups and keys, live.",
         discussion:
-            "q ends it. Without a terminal, or with -o json, it prints one report, or --count reports."
+            "Press q to quit. Without a terminal, or with -o json, it prints one report, or --count reports."
     )
 
     @OptionGroup var member: Member
@@ -17,7 +17,7 @@ struct Top: ParsableCommand {
     @Option(help: "Seconds between two reports.")
     var interval = 1.0
 
-    @Option(help: "Stop after so many reports.")
+    @Option(help: "Stop after this many reports.")
     var count: Int?
 
     func validate() throws {

@@ -13,9 +13,11 @@ public struct Bench: ParsableCommand, Sendable {
     public static let configuration = CommandConfiguration(
         abstract: "Measures the throughput and latency of GET and SET.",
         discussion: """
-            Each client waits for its replies before it sends more, so a stall shows in few latencies: look at the \
-            maximum, too. The clients are spread over the addresses. They write all keys first, with names that begin with \
-            'skein:bench:' and an expiry. Latencies in JSON are microseconds. Exits with 1 if any command fails.
+            Each client waits for its replies before it sends more commands, so a stall affects \
+            only a few latency samples: check the maximum as well. The clients are spread over the \
+            given addresses. They first write all keys, with the prefix 'skein:bench:' and an \
+            expiry. Latencies in JSON output are in microseconds. Exits with 1 if any command \
+            fails.
             """)
 
     @OptionGroup var database: Database
@@ -107,7 +109,7 @@ public struct Bench: ParsableCommand, Sendable {
         let result = totals.value.withLock { $0 }
         report(result, seconds: (.now - start) / .seconds(1))
         guard let error = result.firstError else { return }
-        complain("skein: \(result.errors) commands failed, the first with: \(error)")
+        complain("skein: \(plural(result.errors, "command")) failed, the first with: \(error)")
         throw ExitCode(1)
     }
 

@@ -89,7 +89,7 @@ final class LocalCluster {
         close(child.socket)
         let log = (try? TextFile.read("\(directory)/\(name).log")) ?? ""
         earlierCrashes.append(
-            "\(name) has ended by itself: \(log.split(separator: "\n").last ?? "")")
+            "\(name) exited unexpectedly: \(log.split(separator: "\n").last ?? "")")
     }
 
     /// Below the ports that the kernel gives to outgoing connections, which could take one while its node is down.

@@ -10,11 +10,14 @@ public struct Verify: ParsableCommand {
         abstract:
             "Runs workloads on a cluster, and checks that no write is lost and no read is stale.",
         discussion: """
-            Clients use registers, transfers between two keys, a job queue and a watch, all below a new prefix \
-            'skein:verify:ID:'. Meanwhile, kill or cut off nodes yourself, or give --faults or --local. At the end, or on \
-            Ctrl-C, it reads every key once more, checks the history for linearizability, deletes its keys, and writes a \
-            report. It also works with Redis 7 and Valkey, without the watch. Exits with 0 if it finds no anomaly, with 1 \
-            if it finds one, and with 2 if it cannot tell.
+            The clients exercise registers, transfers between two keys, a job queue and a watch, \
+            all under a new prefix 'skein:verify:ID:'. While it runs, kill or partition nodes \
+            yourself, or pass --faults or --local. At the end, or on Ctrl-C, it reads every key \
+            once more, checks the history for linearizability, deletes its keys, and writes a \
+            report. It also works with Redis 7 and Valkey, without the watch.
+
+            Exits with 0 if it finds no anomaly, with 1 if it finds one, and with 2 if the result \
+            is inconclusive.
             """)
 
     enum Consistency: String, ExpressibleByArgument, CaseIterable { case linearizable, eventual }
@@ -27,7 +30,7 @@ public struct Verify: ParsableCommand {
     @Option(name: .shortAndLong, help: "Connections for each workload, each with a thread.")
     var clients = 5
 
-    @Option(help: "The most commands per second, of all clients together.")
+    @Option(help: "The maximum number of commands per second, across all clients.")
     var rate = 2000
 
     @Flag(
@@ -41,10 +44,10 @@ public struct Verify: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "The addresses are of Sentinels, which monitor this primary.", valueName: "name"))
+            "Treat the addresses as Sentinels that monitor this primary.", valueName: "name"))
     var sentinel: String?
 
-    @Option(help: "How Skein is read. With eventual, expect stale reads.")
+    @Option(help: "The read consistency to use. With eventual, expect stale reads.")
     var consistency = Consistency.linearizable
 
     @Option(help: "Where to write the report.", transform: localPath)

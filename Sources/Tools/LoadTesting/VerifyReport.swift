@@ -1,3 +1,4 @@
+import Administration
 import Bytes
 import JSONCoding
 internal import ToolSupport
@@ -48,7 +49,7 @@ struct VerifyReport {
         workloads.append((workload, verdict))
         if verdict.undecided > 0 {
             let text =
-                "\(verdict.undecided) histories of \(workload) had too many unknown outcomes to be checked"
+                "\(plural(verdict.undecided, "history", "histories")) of \(workload) had too many unknown outcomes to be checked"
             // A few are to be expected in a long run with many faults.
             if verdict.undecided * 10 > keyCount {
                 obstacles.append(text)
@@ -97,7 +98,7 @@ struct VerifyReport {
         }
         let count = timeline.outages.count
         return
-            "\(count) \(count == 1 ? "outage" : "outages"), the longest of \(longest.milliseconds) ms."
+            "\(plural(count, "outage")), the longest of \(longest.milliseconds) ms."
     }
 
     /// Nil if there were none.

@@ -1,3 +1,4 @@
+import Administration
 public import ArgumentParser
 internal import Backups
 internal import DataFiles
@@ -15,18 +16,21 @@ public struct Export: ParsableCommand {
         abstract:
             "Writes all keys and functions to an RDB file, or hands over to a Redis or Valkey replica.",
         discussion: """
-            For a file, this takes a backup into a temporary folder beside it, converts it, and removes it. \
-            With --from it converts a backup that you have, and needs no cluster. The file is of one moment, \
-            and is not encrypted.
+            To write a file, this command takes a backup into a temporary directory next to the \
+            file, converts it, and removes the backup. With --from, it converts an existing backup \
+            and needs no running cluster. The file is a point-in-time snapshot, and is not \
+            encrypted.
 
-            Redis 7.0 and Valkey 7.2 load the file, and all later versions. Only hashes with fields that \
-            expire need Redis 7.4, or Valkey 9 and --format valkey.
+            Redis 7.0, Valkey 7.2 and all later versions can load the file. Hashes with expiring \
+            fields need Redis 7.4, or Valkey 9 and --format valkey.
 
-            With a URL and --cut-over, the server must follow a node with REPLICAOF. This stops the cluster's \
-            writes, waits for the replica, compares all keys, and promotes it only if they are equal. \
-            docs/using/migrating.md has the details.
+            With a URL and --cut-over, the server must already replicate from a node with \
+            REPLICAOF. The command stops the cluster's writes, waits for the replica to catch up, \
+            compares all keys, and promotes the replica only if they are equal. See \
+            docs/using/migrating.md for details.
 
-            Exits with 0 when the file is complete and on the disk, or the replica is promoted; else with 1.
+            Exits with 0 once the file is complete and on disk, or the replica is promoted. \
+            Otherwise exits with 1.
             """)
 
     @Argument(
@@ -37,12 +41,12 @@ public struct Export: ParsableCommand {
 
     @Option(
         help:
-            "Whose format to use: redis, valkey (for fields that expire), or redis-8.8 (keeps the state of XADD IDMP and XNACK).",
+            "The RDB format: redis, valkey (for fields that expire), or redis-8.8 (keeps the state of XADD IDMP and XNACK).",
         transform: Self.dialect)
     var format = DumpDialect.redis
 
     @Option(
-        help: "A backup, or a directory of backups, of which the newest is taken.",
+        help: "A backup, or a directory of backups to take the newest from.",
         transform: localPath)
     var from: String?
 
@@ -59,13 +63,15 @@ public struct Export: ParsableCommand {
         @Option(help: "How many seconds to wait for the replica, each time.")
         var timeout: UInt16 = 60
 
-        @Option(help: "The CA certificates to trust for the replica; the system's if not given.")
+        @Option(
+            help:
+                "The CA certificates to trust for the replica. Default: the system's certificates.")
         var targetCacert = ""
 
         @Option(help: "The client certificate for the replica.")
         var targetCert = ""
 
-        @Option(help: "Its private key.")
+        @Option(help: "The private key of the client certificate.")
         var targetKey: String?
     }
 
@@ -74,7 +80,7 @@ public struct Export: ParsableCommand {
     public func validate() throws {
         try checkFileOrRedisURL(file)
         guard file.contains("://") == live.cutOver, !live.cutOver || from == nil else {
-            throw ValidationError("A URL and --cut-over go together, and exclude --from.")
+            throw ValidationError("A URL and --cut-over must be used together, and without --from.")
         }
     }
 
@@ -117,19 +123,19 @@ public struct Export: ParsableCommand {
             guard rename(unfinished, file) == 0 else {
                 throw ConnectionError("cannot write \(file): \(String(cString: strerror(errno)))")
             }
-            say("\(file): \(totals.keys) keys")
+            say("\(file): \(plural(totals.keys, "key"))")
             Output.result([
                 "file": .string(file), "keys": .integer(totals.keys),
                 "hashes_with_expiring_fields": .integer(totals.timedHashes),
             ])
             guard totals.timedHashes > 0 else { return }
             say(
-                "\(totals.timedHashes) hashes have fields that expire, so it needs "
+                "\(plural(totals.timedHashes, "hash has", "hashes have")) fields that expire, so it needs "
                     + (format != .valkey
-                        ? "Redis 7.4 or later; for Valkey, say --format valkey"
+                        ? "Redis 7.4 or later; for Valkey, pass --format valkey"
                         : "Valkey 9 or later"))
         } catch {
-            throw Output.failure("nothing is exported: \(error)")
+            throw Output.failure("nothing was exported: \(error)")
         }
     }
 
@@ -150,7 +156,9 @@ public struct Export: ParsableCommand {
         if let failure { throw failure }
         try output.sync()
         if indexCount > 0 {
-            say("warning: the file lacks the cluster's \(indexCount) search indexes")
+            say(
+                "warning: the file lacks the cluster's \(plural(indexCount, "search index", "search indexes"))"
+            )
         }
         return export.totals
     }

@@ -46,7 +46,7 @@ struct ExportCutOver {
         guard !server.isCluster, try replica.info("replication")["role"] == "slave" else {
             throw Refusal(
                 description:
-                    "\(server.primaries[0].name) is no replica. If an earlier cut-over has promoted it, nothing is left to do. "
+                    "\(server.primaries[0].name) is not a replica. If an earlier cut-over has promoted it, nothing is left to do. "
                     + "Otherwise send it REPLICAOF with a node's address first, which replaces its data"
             )
         }
@@ -54,7 +54,7 @@ struct ExportCutOver {
         guard try cluster.state() == nil else {
             throw Refusal(
                 description:
-                    "an import into this cluster is not finished: complete it, or give it up with `skein import --abort`"
+                    "an import into this cluster is not finished: complete it, or abort it with `skein import --abort`"
             )
         }
         try Comparison(server, cluster).checkPermissions()
@@ -90,7 +90,7 @@ struct ExportCutOver {
         guard try cluster.isInImportMode() else {
             throw Refusal(
                 description:
-                    "the replica is promoted, but somebody has ended import-mode meanwhile: both sides take writes now"
+                    "the replica is promoted, but import-mode was turned off in the meantime: both sides now accept writes"
             )
         }
         // The fence that `skein import` has left.
@@ -99,7 +99,7 @@ struct ExportCutOver {
             try replica.call(["CONFIG", "SET", "min-replicas-to-write", "0"])
         }
         try create(indexes)
-        say("compared \(count) keys: all equal")
+        say("compared \(plural(count, "key")): all equal")
         say(
             "cut over: writes were stopped for \(now() - stoppedAt) ms. Point your applications at \(server.product) now."
         )
@@ -154,7 +154,7 @@ struct ExportCutOver {
             if differing.isEmpty {
                 if let key = comparison.alike.first {
                     say(
-                        "warning: RedisJSON has reordered members or changed the last digit of a number in \(comparison.alike.count) documents, such as \(quoted(key: key.name)); they count as equal"
+                        "warning: RedisJSON has reordered members or changed the last digit of a number in \(plural(comparison.alike.count, "document")), such as \(quoted(key: key.name)); they count as equal"
                     )
                 }
                 return (position, comparison.comparedCount)
@@ -162,11 +162,11 @@ struct ExportCutOver {
             let names = differing.prefix(5).map { quoted(key: $0.name) }
             throw Refusal(
                 description:
-                    "\(differing.count) keys differ, such as \(names.joined(separator: ", ")) (to copy all keys again, send the replica REPLICAOF NO ONE, and then REPLICAOF)"
+                    "\(plural(differing.count, "key differs", "keys differ")), such as \(names.joined(separator: ", ")) (to copy all keys again, send the replica REPLICAOF NO ONE, and then REPLICAOF)"
             )
         }
         throw Refusal(
-            description: "keys go on changing, or the replica synchronizes again and again")
+            description: "keys keep changing, or the replica keeps resynchronizing")
     }
 
     /// The code is the last field of each library.

@@ -68,7 +68,7 @@ final class MappedFile {
         guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
             status.st_size > 0
         else {
-            throw ImportTarget.Refusal(description: "\(name) is empty, or no regular file")
+            throw ImportTarget.Refusal(description: "\(name) is empty, or is not a regular file")
         }
         guard let base = mmap(nil, status.st_size, PROT_READ, MAP_PRIVATE, descriptor, 0),
             base != MAP_FAILED

@@ -1,3 +1,4 @@
+import Administration
 public import ArgumentParser
 internal import DataFiles
 import Glibc
@@ -8,21 +9,24 @@ internal import ToolSupport
 public struct Import: ParsableCommand {
     public static let configuration = CommandConfiguration(
         abstract:
-            "Copies the data of a Redis or Valkey into the cluster, from an RDB file or live, or that of a running etcd.",
+            "Imports data from an RDB file, or from a running Redis, Valkey or etcd server.",
         discussion: """
-            A file is read completely before anything is written, so that damage, module types and too \
-            little memory are found first.
+            A file is read in full before anything is written, so that damage, unsupported module \
+            types and a lack of memory are detected first.
 
-            With a URL, this follows the server as a replica; of a Redis Cluster, all its primaries. \
-            Meanwhile the cluster serves reads and refuses other writers. When both sides are in sync, \
-            press Enter or run it again with --cut-over: it compares all keys, stops the source's writes \
-            for good, and opens Skein for them. docs/using/migrating.md has the details.
+            With a URL, the importer follows the server as a replica. For a Redis Cluster, it \
+            follows all primaries. During the import, the cluster serves reads and refuses other \
+            writes. When both sides are in sync, press Enter or run the command again with \
+            --cut-over. The cut-over compares all keys, permanently stops writes on the source, \
+            and enables them on Skein. See docs/using/migrating.md for details.
 
-            An etcd is copied into an empty tenant, which serves no clients until the cut-over. Stop etcd's \
-            clients yourself before that: the cut-over refuses while the source changes. It then raises etcd's NOSPACE \
-            alarm, so that a forgotten client gets errors.
+            Data from etcd is copied into an empty tenant, which serves no clients until the \
+            cut-over. Stop etcd's clients first, because the cut-over is refused while the source \
+            is changing. The cut-over raises etcd's NOSPACE alarm, so that any remaining client \
+            gets errors.
 
-            An import that was interrupted can be run again. Exits with 0 when it is complete, else with 1.
+            An interrupted import can be run again. Exits with 0 when the import is complete, and \
+            with 1 otherwise.
             """)
 
     @Argument(
@@ -33,25 +37,28 @@ public struct Import: ParsableCommand {
 
     @OptionGroup var member: Member
 
-    @Option(help: "For an etcd: the tenant to fill, if not the one named default.")
+    @Option(help: "For etcd: the tenant to import into, if it is not the default tenant.")
     var tenant: String?
 
     @Flag(
         help:
-            "Delete the keys and search indexes that the cluster has already. For an etcd: discard an unfinished import instead of resuming it."
+            "Delete the cluster's existing keys and search indexes. For etcd: discard an unfinished import instead of resuming it."
     )
     var flush = false
 
-    @Flag(help: "For a file: keep the keys that the cluster has, except those of the same names.")
+    @Flag(
+        help:
+            "For a file: keep the cluster's existing keys, and overwrite those with the same names."
+    )
     var merge = false
 
     @Flag(
         help:
-            "Leave out keys of module types and of databases above 15, and the libraries of functions and search indexes that Skein refuses."
+            "Skip keys of module types, keys in databases above 15, and any function libraries and search indexes that Skein refuses."
     )
     var skipUnsupported = false
 
-    @Flag(help: "Begin although the data seems too large for the nodes' memory.")
+    @Flag(help: "Start even if the data seems too large for the nodes' memory.")
     var skipMemoryCheck = false
 
     @OptionGroup(title: "Live import") var live: LiveOptions
@@ -62,26 +69,31 @@ public struct Import: ParsableCommand {
 
         @Flag(
             help:
-                "You have stopped the source's writers yourself, so it needs neither CLIENT PAUSE nor CONFIG SET, and an etcd gets no alarm."
+                "Declare that you have stopped the source's writers. The cut-over then sends no CLIENT PAUSE or CONFIG SET, and raises no etcd alarm."
         )
         var writersStopped = false
 
         @Flag(
             help:
-                "Give up an import: end import-mode, and keep the keys copied so far. Those of an etcd are discarded."
+                "Abort an import: turn off import-mode, and keep the keys copied so far. Keys copied from etcd are discarded."
         )
         var abort = false
 
-        @Option(help: "Where the source's RDB file and its stream wait, in files without names.")
+        @Option(
+            help:
+                "The directory for temporary files that buffer the source's RDB file and replication stream."
+        )
         var spoolDir = "/var/tmp"
 
-        @Option(help: "The CA certificates to trust for the source; the system's if not given.")
+        @Option(
+            help: "The CA certificates to trust for the source. Default: the system's certificates."
+        )
         var sourceCacert = ""
 
         @Option(help: "The client certificate for the source.")
         var sourceCert = ""
 
-        @Option(help: "Its private key.")
+        @Option(help: "The private key of the client certificate.")
         var sourceKey: String?
     }
 
@@ -94,7 +106,7 @@ public struct Import: ParsableCommand {
 
     private func validateForEtcd() throws {
         if merge || skipUnsupported || skipMemoryCheck {
-            throw ValidationError("--merge and the --skip options are not for an etcd.")
+            throw ValidationError("--merge and the --skip options do not apply to etcd.")
         }
         // The password would travel in the clear.
         if source.utf8.starts(with: "etcd://".utf8),
@@ -147,7 +159,8 @@ public struct Import: ParsableCommand {
         }
         guard try flush || merge || state == own || !target.hasKeys() else {
             throw ConnectionError(
-                "the cluster has keys already: say --flush to delete them, or --merge to keep them")
+                "the cluster already has keys: pass --flush to delete them, or --merge to keep them"
+            )
         }
         return state
     }
@@ -180,7 +193,7 @@ public struct Import: ParsableCommand {
             )
         }
         say(
-            "imported \(survey.keyCount - loader.expiredCount) keys in \(seconds(since: begun)) s"
+            "imported \(plural(survey.keyCount - loader.expiredCount, "key")) in \(seconds(since: begun)) s"
                 + (loader.expiredCount > 0 ? "; \(loader.expiredCount) had expired" : ""))
         Output.result([
             "keys": .integer(survey.keyCount - loader.expiredCount),

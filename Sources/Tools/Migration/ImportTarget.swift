@@ -162,7 +162,7 @@ public final class ImportTarget {
         guard !text.contains("NOIMPORT") else {
             throw Refusal(
                 description:
-                    "this import has ended: it was given up, or another importer has taken over")
+                    "this import has ended: it was aborted, or another importer has taken over")
         }
         let remedy =
             text.contains("OOM ")
@@ -346,7 +346,7 @@ public final class ImportTarget {
             throw Refusal(
                 description:
                     "nothing was written: node \(node.name) would need about \(FileSize(share)) of memory, and has \(FileSize(max(0, free))). "
-                    + "Raise maxmemory or storage-max-size, set storage-engine, add memory or nodes, or say --skip-memory-check"
+                    + "Raise maxmemory or storage-max-size, set storage-engine, add memory or nodes, or pass --skip-memory-check"
             )
         }
     }

@@ -29,7 +29,7 @@ final class Libraries {
         guard skipsUnsupported else {
             throw ImportTarget.Refusal(
                 description:
-                    "\(problem): change or delete it, or say --skip-unsupported to go on without it"
+                    "\(problem): change or delete it, or pass --skip-unsupported to continue without it"
             )
         }
         if leftOut.insert(title).inserted { say("warning: \(problem); leaving it out") }

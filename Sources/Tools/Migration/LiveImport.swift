@@ -1,3 +1,4 @@
+import Administration
 import Glibc
 internal import RDB
 import RESP
@@ -63,7 +64,8 @@ final class LiveImport {
             try target.begin()
             try target.end()
             tell(
-                "the import is given up; the cluster keeps what was copied, and takes writes again")
+                "the import was aborted; the cluster keeps the keys copied so far, and accepts writes again"
+            )
             return tell(
                 "If a cut-over was interrupted, the source may still refuse writes until CONFIG SET min-replicas-to-write 0."
             )
@@ -131,7 +133,7 @@ final class LiveImport {
         case .file, nil: break
         }
         throw ImportTarget.Refusal(
-            description: "the cluster has keys already: say --flush to delete them")
+            description: "the cluster already has keys: pass --flush to delete them")
     }
 
     /// Throws if a new copy would replace the imported keys with something else than a later state of their source: one that
@@ -145,14 +147,14 @@ final class LiveImport {
             try source.primaries.count(where: { try $0.position(among: known) != nil })
                 < known.count
         {
-            problem = "has \(keyCount) keys, but not the history that was imported"
+            problem = "has \(plural(keyCount, "key")), but not the history that was imported"
         }
         guard let problem else { return }
         throw ImportTarget.Refusal(
             description:
                 "the source \(problem): it may have restarted without its data, or be another server. "
-                + "The cluster keeps its \(held) keys, and stays read-only. "
-                + "Say --flush to replace them with the source's, or --abort to put them into service"
+                + "The cluster keeps its \(plural(held, "key")), and stays read-only. "
+                + "Pass --flush to replace them with the source's, or --abort to put them into service"
         )
     }
 
@@ -290,7 +292,7 @@ final class LiveImport {
         try indexes.reconcile(with: source)
         try load(files, upTo: starts)
         survey.print()
-        tell("loaded \(survey.keyCount) keys in \(seconds(since: begun)) s")
+        tell("loaded \(plural(survey.keyCount, "key")) in \(seconds(since: begun)) s")
     }
 
     // MARK: Following
@@ -312,7 +314,7 @@ final class LiveImport {
                 try target.throwIfEnded()
                 try source.refresh()
             }
-            let status = "lag \(FileSize(lag)), \(appliedCount) writes applied"
+            let status = "lag \(FileSize(lag)), \(plural(appliedCount, "write")) applied"
             progress.show(status)
             if isatty(STDERR_FILENO) != 1, now() - reportedAt >= 10_000 {
                 reportedAt = now()
@@ -372,7 +374,7 @@ final class LiveImport {
         else {
             throw ImportTarget.Refusal(
                 description:
-                    "this import has ended: it was given up, or another importer has taken over"
+                    "this import has ended: it was aborted, or another importer has taken over"
             )
         }
         positions = known
@@ -397,7 +399,7 @@ final class LiveImport {
             guard command.skipUnsupported else {
                 throw ImportTarget.Refusal(
                     description:
-                        "the source has executed '\(name)', which Skein cannot: say --skip-unsupported to go on without such writes"
+                        "the source has executed '\(name)', which Skein does not support: pass --skip-unsupported to continue without such writes"
                 )
             }
             report("leaving out '\(name)'")
@@ -519,7 +521,8 @@ final class LiveImport {
         tell("comparing all keys")
         let comparison = Comparison(source, target)
         try comparison.scan {
-            progress.show("\(comparison.comparedCount) keys compared, lag \(FileSize(lag))")
+            progress.show(
+                "\(plural(comparison.comparedCount, "key")) compared, lag \(FileSize(lag))")
             repeat { if try !apply(source) { break } } while lag > Self.lagMax
         }
         for _ in 0..<5 where !comparison.suspects.isEmpty {
@@ -567,7 +570,7 @@ final class LiveImport {
         let differing = comparison.suspects.prefix(5).map { quoted(key: $0.name) }.joined(
             separator: ", ")
         tell(
-            "compared \(comparison.comparedCount) keys"
+            "compared \(plural(comparison.comparedCount, "key"))"
                 + (comparison.unsupported.isEmpty
                     ? ": "
                     : ", left out \(comparison.unsupported.count) of unsupported types; the others: ")
@@ -576,10 +579,10 @@ final class LiveImport {
                     : "\(comparison.suspects.count) differed and were copied again, such as \(differing)")
         )
         if libraryCount > 0 {
-            tell("libraries of functions that were copied again or deleted: \(libraryCount)")
+            tell("function libraries that were copied again or deleted: \(libraryCount)")
         }
         if !libraries.leftOut.isEmpty {
-            tell("libraries of functions that were left out: \(libraries.leftOut.count)")
+            tell("function libraries that were left out: \(libraries.leftOut.count)")
         }
         if indexes.count + indexes.leftOut.count > 0 {
             tell("search indexes: \(indexes.count) copied, \(indexes.leftOut.count) left out")
@@ -609,7 +612,9 @@ final class LiveImport {
         for primary in source.primaries {
             do {
                 let count = try primary.unblockClients()
-                if count > 0 { tell("released \(count) blocked clients of \(primary.name)") }
+                if count > 0 {
+                    tell("released \(plural(count, "blocked client")) of \(primary.name)")
+                }
             } catch {
                 tell(
                     "warning: clients may still wait in blocking commands on \(primary.name), so restart them: \(error)"
@@ -628,7 +633,7 @@ final class LiveImport {
             else { continue }
             throw ImportTarget.Refusal(
                 description:
-                    "\(primary.name) refuses \(words[0]) \(words[1]): \(error). Stop its writers yourself, and say --writers-stopped"
+                    "\(primary.name) refuses \(words[0]) \(words[1]): \(error). Stop its writers yourself, and pass --writers-stopped"
             )
         }
     }

@@ -1,3 +1,4 @@
+import Administration
 import Glibc
 public import RDB
 import RESP
@@ -55,7 +56,8 @@ public final class Loader {
             while let record = try reader.next(in: bytes) {
                 count += 1
                 if count % 256 == 0 {
-                    progress.show(reader.offset, of: bytes.count, "loading, \(count) keys")
+                    progress.show(
+                        reader.offset, of: bytes.count, "loading, \(plural(count, "key"))")
                 }
                 if case .library(let code) = record {
                     try transmit(nil, leaving: 0)
@@ -199,7 +201,7 @@ public final class Loader {
         else { return }
         throw ImportTarget.Refusal(
             description:
-                "the key \(quoted(key: key.name)) was evicted or changed while it was loaded, and is incomplete. "
+                "the key \(quoted(key: key.name)) was evicted or changed while it was being loaded, and is incomplete. "
                 + "Give the nodes more memory, and run the import again")
     }
 }

@@ -94,7 +94,7 @@ final class SourceIndexes {
     private func refuse(_ name: [UInt8], _ problem: String) throws {
         guard skipsUnsupported else {
             throw ImportTarget.Refusal(
-                description: "\(problem): say --skip-unsupported to go on without it")
+                description: "\(problem): pass --skip-unsupported to continue without it")
         }
         if leftOut.insert(name).inserted { say("warning: \(problem); leaving it out") }
     }

@@ -71,7 +71,7 @@ struct Survey {
         guard !unsupported.isEmpty, !skipsUnsupported else { return }
         let lines =
             ["nothing was written: Skein cannot hold these keys:"] + unsupportedLines + [
-                "Say --skip-unsupported to import the others."
+                "Pass --skip-unsupported to import the others."
             ]
         throw ImportTarget.Refusal(description: lines.joined(separator: "\n"))
     }
@@ -89,7 +89,7 @@ struct Survey {
             row(type, "\(sum.keys)", "\(FileSize(sum.bytes))")
         }
         row("total", "\(keyCount)", "\(FileSize(bytes))")
-        say("with an expiry: \(expiringCount); libraries of functions: \(libraryCount)")
+        say("with an expiry: \(expiringCount); function libraries: \(libraryCount)")
         if !unsupported.isEmpty { say((["left out:"] + unsupportedLines).joined(separator: "\n")) }
     }
 }

@@ -51,7 +51,7 @@ struct ArchivePoint {
             }
         } else if text.first?.isNumber == true {
             throw ArchiveError.refused(
-                "'\(text)' is no time of the form 2026-12-18T01:00:00Z or 2026-12-18T03:00:00+02:00"
+                "'\(text)' is not a time of the form 2026-12-18T01:00:00Z or 2026-12-18T03:00:00+02:00"
             )
         } else {
             point = try reader.point(named: text)
@@ -130,7 +130,7 @@ struct ArchivePoint {
             try replay.load(point.cut.positions, from: source)
         }
         for problem in replay.avoidedDamage {
-            complain("warning: \(problem); an older base and the log took its place")
+            complain("warning: \(problem); an older base backup and the log were used instead")
         }
         replay.resolveTransactions()
         // The process ends soon, which is much faster than freeing each key. A tier must be closed, though.

@@ -1,3 +1,4 @@
+import Administration
 import ArgumentParser
 import Bytes
 import Commands
@@ -14,10 +15,10 @@ internal import ToolSupport
 /// `skein restore --keys PATTERN --into HOST`: chooses keys of a replayed cluster for a `KeyWriter`.
 final class KeyRestoration {
     struct Options: ParsableArguments {
-        @Option(help: "The keys to bring back, as a pattern of KEYS.")
+        @Option(help: "The keys to restore, as a glob pattern like those of KEYS.")
         var keys: String?
 
-        @Option(help: "A member of the cluster that gets them: HOST or HOST:PORT.")
+        @Option(help: "A member of the cluster to restore them into: HOST or HOST:PORT.")
         var into: String?
 
         @Option(help: "Only the keys of this database, instead of all.")
@@ -31,7 +32,8 @@ final class KeyRestoration {
         @Flag(help: "Overwrite keys that exist; by default they are kept.")
         var replace = false
 
-        @Flag(help: "Also bring back keys that have expired since, without an expiry.")
+        @Flag(
+            help: "Also restore keys that have since expired. They are restored without an expiry.")
         var withExpired = false
 
         @Flag(help: "Write nothing, and list the keys that would be written.")
@@ -41,7 +43,7 @@ final class KeyRestoration {
 
         func validate() throws {
             guard (keys == nil) == (into == nil) else {
-                throw ValidationError("--keys and --into go together.")
+                throw ValidationError("--keys and --into must be used together.")
             }
             guard keys != nil || !(replace || withExpired || dryRun || db != nil || slots != nil)
             else {
@@ -144,7 +146,7 @@ final class KeyRestoration {
     private func matches(_ name: Span<UInt8>) throws -> Bool {
         visitedCount += 1
         if visitedCount % 256 == 0, !options.dryRun {
-            progress.show(visitedCount, of: keyCount, "writing, \(matchedCount) keys")
+            progress.show(visitedCount, of: keyCount, "writing, \(plural(matchedCount, "key"))")
         }
         let slot = HashSlot.of(key: name).raw
         guard options.slots?.contains(where: { $0 ~= slot }) ?? true else { return false }
@@ -171,12 +173,12 @@ final class KeyRestoration {
     /// - Parameter time: of the cut, in milliseconds since 1970.
     func report(time: Int64) {
         let verb = options.dryRun ? "would be restored" : "restored"
-        say("\(matchedCount) keys match, \(writer.restoredCount) \(verb)")
+        say("\(plural(matchedCount, "key matches", "keys match")), \(writer.restoredCount) \(verb)")
         if writer.keptCount > 0 {
-            say("\(writer.keptCount) exist and are kept; --replace overwrites them")
+            say("kept \(plural(writer.keptCount, "existing key")); use --replace to overwrite")
         }
         if expiredCount > 0 {
-            say("\(expiredCount) have expired since; --with-expired brings them back")
+            say("skipped \(plural(expiredCount, "expired key")); use --with-expired to restore")
         }
         Output.result([
             "time": .integer(Int(time)), "matched": .integer(matchedCount),

@@ -104,7 +104,7 @@ final class KeyWriter {
         }
         let changed = ImportTarget.Refusal(
             description:
-                "the key \(quoted(key: key.name)) expired, or was evicted or changed, while it was restored"
+                "the key \(quoted(key: key.name)) expired, or was evicted or changed, while it was being restored"
         )
         defer { _ = try? target.perform([words("UNLINK") + [name, partial]], in: database) }
         try target.retrying { node in

@@ -1,3 +1,4 @@
+import Administration
 import ArchiveFormat
 import Archiver
 public import ArgumentParser
@@ -11,30 +12,34 @@ internal import ToolSupport
 /// `skein restore DIR --config FILE`, `skein restore --archive URL --at TIME ...`
 public struct Restore: ParsableCommand {
     public static let configuration = CommandConfiguration(
-        abstract: "Makes a new cluster from a backup or an archive, or brings keys back.",
+        abstract:
+            "Restores a backup or an archive as a new cluster, or restores keys into a running one.",
         discussion: """
-            Run it on the machine of the new cluster's first node, before any node is started. The \
-            node's configuration file says where the data directory is, which must be empty. Then start \
-            the node; it serves all that the backup holds. The other nodes are started on empty \
-            directories and added one after the other, by the commands that this prints.
+            Run this on the machine of the new cluster's first node, before you start any node. \
+            The data directory named in the node's configuration file must be empty. Then start \
+            the node, which serves all the restored data. Start the other nodes with empty \
+            directories, and add them one at a time with the commands that this prints.
 
-            Of a directory of backups it takes the newest. If that one is empty or drastically smaller than \
-            the one before, it refuses: name a backup's folder then.
+            Given a directory of backups, it restores the newest. It refuses if that backup is \
+            empty or much smaller than the previous one; in that case, specify the backup's own \
+            directory.
 
-            The new cluster has nothing to do with the old one, whose nodes it refuses.
+            The new cluster is independent of the old one, and refuses the old cluster's nodes.
 
-            With --groups, the keys are repartitioned among that many groups, fewer or more than the \
-            backup has. This needs memory for all keys, and for their values unless the \
-            configuration has a storage-engine.
+            With --groups, the keys are repartitioned into that many groups, which may be fewer or \
+            more than the backup has. This needs enough memory for all keys, and also for their \
+            values unless the configuration has a storage-engine.
 
-            With --archive, it replays the archive up to the last cut at or before --at, and needs as much \
-            memory. It only reads the archive, and the new cluster starts without archive-url.
+            With --archive, it replays the archive up to the last consistent point at or before \
+            --at, and needs the same amount of memory. The archive is not modified, and the new \
+            cluster starts without archive-url.
 
-            With --keys and --into, it makes no cluster, but writes the matching keys to a running one. \
-            Each key appears atomically, but not all at once. This needs memory for all archived data.
+            With --keys and --into, it writes the matching keys to a running cluster instead of \
+            creating a new one. Each key is restored atomically, but the set of keys is not. This \
+            needs enough memory for all archived data.
 
-            Exits with 0 when it is done, with 1 when the backup or archive is damaged, with 2 when it \
-            cannot be read, has no such point, or the result cannot be written.
+            Exits with 0 on success, with 1 if the backup or archive is damaged, and with 2 if it \
+            cannot be read, does not contain the requested point, or the result cannot be written.
             """)
 
     @Option(help: "The configuration file of the new cluster's first node.", transform: localPath)
@@ -51,7 +56,7 @@ public struct Restore: ParsableCommand {
             "Divide the keys among this many groups, from 1 to \(BackupDivision.groupsMax)."))
     var groups: Int?
 
-    @Option(help: "The archive to restore from, instead of a backup: what archive-url said.")
+    @Option(help: "The archive to restore from, instead of a backup, in the form of archive-url.")
     var archive: String?
 
     @Option(
@@ -66,12 +71,13 @@ public struct Restore: ParsableCommand {
     )
     var allowUnencrypted = false
 
-    @OptionGroup(title: "Keys into a running cluster") var selection: KeyRestoration.Options
+    @OptionGroup(title: "Restoring keys into a running cluster") var selection:
+        KeyRestoration.Options
 
     @OptionGroup var output: Output
 
     @Argument(
-        help: "A backup, or a directory of backups, of which the newest is taken.",
+        help: "A backup, or a directory of backups to take the newest from.",
         transform: localPath)
     var directory: String?
 
@@ -82,20 +88,20 @@ public struct Restore: ParsableCommand {
             throw ValidationError("--groups must be from 1 to \(BackupDivision.groupsMax).")
         }
         guard (directory == nil) != (archive == nil) else {
-            throw ValidationError("Name either a backup or --archive.")
+            throw ValidationError("Specify either a backup or --archive.")
         }
         guard archive != nil || (at == nil && selection.into == nil) else {
             throw ValidationError("--at and --into need --archive.")
         }
         guard (config == nil) != (selection.into == nil), groups == nil || config != nil else {
             throw ValidationError(
-                "Say either --config for a new cluster, perhaps with --groups, or --keys and --into."
+                "Specify either --config for a new cluster, optionally with --groups, or --keys and --into."
             )
         }
     }
 
     public func run() throws {
-        var outcome = "nothing is restored"
+        var outcome = "nothing was restored"
         do {
             let keys = try KeyFile(named: encryptionKeyFile)
             if let config {
@@ -106,7 +112,7 @@ public struct Restore: ParsableCommand {
             let restoration = try KeyRestoration(selection)
             let point = try open(keys)
             let replay = try point.replay()
-            if !selection.dryRun { outcome = "not all keys are restored" }
+            if !selection.dryRun { outcome = "not all keys were restored" }
             try restoration.restore(from: replay)
             restoration.report(time: point.time)
         } catch BackupProblem.damaged(let problem), ArchiveError.damaged(let problem) {
@@ -150,7 +156,9 @@ public struct Restore: ParsableCommand {
     }
 
     private func tell(_ done: RestoreTarget, keys: Int, time: Int64) {
-        say("\(done.path): \(keys) keys. Start \(done.nodeName)")
+        say(
+            "restored \(plural(keys, "key")) into \(done.path). You can now start node \(done.nodeName)."
+        )
         Output.result([
             "directory": .string(done.path), "keys": .integer(keys),
             "node": .string(done.nodeName), "others": JSON(done.others.map(\.name)),
@@ -158,7 +166,7 @@ public struct Restore: ParsableCommand {
         ])
         guard !done.others.isEmpty else { return }
         say(
-            "then start the others on empty directories, and add them (their client ports are guesses):"
+            "Then start the other nodes with empty directories and add them (check the client ports, which are guessed):"
         )
         for other in done.others {
             let client = other.port > 10_000 ? other.port - 10_000 : done.port

@@ -10,13 +10,13 @@ internal import ToolSupport
 public struct ArchiveFollow: ParsableCommand {
     public static let configuration = CommandConfiguration(
         commandName: "follow",
-        abstract: "A standby's follower, which the nodes start by themselves.",
+        abstract: "Runs a standby's follower. Nodes start it automatically.",
         shouldDisplay: false)
 
     @Argument(help: "What standby-of says.")
     var archive: String
 
-    @Flag(help: "Exit when standard input ends.")
+    @Flag(help: "Exit when standard input is closed.")
     var endWithInput = false
 
     @OptionGroup var encryption: Encryption

@@ -13,10 +13,11 @@ public struct Promote: ParsableCommand {
     public static let configuration = CommandConfiguration(
         abstract: "Turns a standby into a cluster that accepts writes.",
         discussion: """
-            The standby applies all that its archive has, and ends that archive for good: no other standby can be \
-            promoted from it, and the old primary can no longer add to it. Make sure first that no client can reach \
-            the old primary, which this does not stop. Once begun, the promotion goes on without this command; \
-            run it again to resume waiting.
+            The standby applies everything in its archive, and then closes the archive \
+            permanently: no other standby can be promoted from it, and the old primary can no \
+            longer write to it. This command does not stop the old primary, so first make sure \
+            that no client can reach it. Once started, the promotion continues even if the command \
+            is interrupted. Run the command again to resume waiting.
             """)
 
     @OptionGroup var member: Member
@@ -93,7 +94,7 @@ public struct Promote: ParsableCommand {
             }
             usleep(50_000)
         } while now() < deadline
-        throw Output.failure("the promotion is not complete, and goes on: see 'skein status'")
+        throw Output.failure("the promotion is still in progress: see 'skein status'")
     }
 
     /// A node refuses writes until it has applied the promotion. One that is cut off must not hold up a failover.

@@ -31,13 +31,13 @@ public struct Login: ParsableArguments, Sendable {
     var tls = false
 
     @Option(
-        help: "The CA certificates to trust; the system's if not given. Default: $SKEIN_CACERT.")
+        help: "The CA certificates to trust. Default: $SKEIN_CACERT, or the system's certificates.")
     var cacert: String?
 
     @Option(help: "The client certificate. Default: $SKEIN_CERT.")
     var cert: String?
 
-    @Option(help: "Its private key. Default: $SKEIN_KEY.")
+    @Option(help: "The private key of the client certificate. Default: $SKEIN_KEY.")
     var key: String?
 
     @Option(help: "The name that the nodes' certificates must have, instead of their addresses.")
@@ -166,7 +166,7 @@ public struct Login: ParsableArguments, Sendable {
 /// The key for commands that work on an encrypted directory or backup.
 public struct Encryption: ParsableArguments, Sendable {
     @Option(
-        help: "The file with the key, if the data is encrypted: what encryption-key-file names.")
+        help: "The key file, as set by encryption-key-file, if the data is encrypted.")
     var encryptionKeyFile = ""
 
     public var keys: KeyFile? { get throws { try KeyFile(named: encryptionKeyFile) } }

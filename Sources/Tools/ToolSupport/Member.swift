@@ -10,12 +10,12 @@ public struct Member: ParsableArguments, Sendable {
     @Option(
         name: .shortAndLong,
         help: """
-            A member's address: HOST, or HOST:PORT; 127.0.0.1 if it is not given. Of several, with commas or repeated, the \
-            first that replies is used.
+            A member's address, as HOST or HOST:PORT. Default: 127.0.0.1. To give several, \
+            separate them with commas or repeat the option; the first one that replies is used.
             """)
     public var host: [String] = []
 
-    @Option(name: .shortAndLong, help: "Its port for clients; 6379 if it is not given.")
+    @Option(name: .shortAndLong, help: "The member's client port. Default: 6379.")
     public var port: Int?
 
     @OptionGroup var output: Output
@@ -189,7 +189,7 @@ public struct Database: ParsableArguments, Sendable {
 
     @Option(
         name: [.customShort("n"), .customLong("db")],
-        help: "The database, from 0 to 15. Default: that of the URL, or 0.")
+        help: "The database, from 0 to 15. Default: the database in the URL, or 0.")
     var number: Int?
 
     public init() {}

@@ -179,7 +179,7 @@ public final class NodeConnection {
             }
             if let parsed { return parsed }
             guard parser.pendingBytes <= Self.replyBytesMax else {
-                throw ConnectionError("a reply too large")
+                throw ConnectionError("the reply is too large")
             }
             parser.append(try read())
         }

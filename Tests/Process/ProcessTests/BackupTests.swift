@@ -124,7 +124,7 @@ extension ProcessTests {
             record("skein backup says", backup.output)
             let written = during.map { $0.stopAndJoin() }
             let verified = try skein("backup verify \(backups.path)")
-            #expect(verified.code == 0 && verified.output.contains("whole"), "\(verified.output)")
+            #expect(verified.code == 0 && verified.output.contains("intact"), "\(verified.output)")
             #expect(leftovers == [])
             #expect(try client.call("SKEIN.ONCE", session, "2", "INCR", "once") == .integer(2))
             #expect(
@@ -360,7 +360,7 @@ extension ProcessTests {
             #expect(source !== leader, "a follower has less to do")
             source?.kill()
             let done = try #require(running.join())
-            #expect(done.code == 0 && done.output.contains("going on with"), "\(done.output)")
+            #expect(done.code == 0 && done.output.contains("continuing with"), "\(done.output)")
             for node in cluster.nodes { node.kill() }
             let new = try TestCluster(nodes: 1)
             try restore(new)

@@ -279,7 +279,7 @@ extension ProcessTests {
             }
             let snapshots = try recover(last.dataFolder, "--force")
             #expect(
-                snapshots.code == 0 && snapshots.output.contains("is given up"),
+                snapshots.code == 0 && snapshots.output.contains("is discarded"),
                 "\(snapshots.output)")
             try last.letJoin()
             try last.start()

@@ -53,8 +53,8 @@ extension ProcessTests {
             if byHand {
                 let repair = try check(victim, "--repair")
                 #expect(repair.code == 0, "\(repair.output)")
-                #expect(repair.output.contains("repair: the log is cut behind batch"))
-                #expect(repair.output.contains("given up: "), "\(repair.output)")
+                #expect(repair.output.contains("repair: the log is truncated after batch"))
+                #expect(repair.output.contains("discarded: "), "\(repair.output)")
             }
             try victim.start()
             let isWhole = eventually(within: .seconds(10)) { try underRepair(victim) == "0" }

@@ -180,7 +180,7 @@ extension ProcessTests {
             let cluster = try TestCluster.running()
             let (member, new) = (cluster.nodes[0], try cluster.addNode())
             for (port, name, reason) in [
-                (member.clusterPort, new.name, "name a member's port for clients"),
+                (member.clusterPort, new.name, "use a member's client port"),
                 (member.port, member.name, "node-name \(member.name) is"),
             ] {
                 new.kill()

@@ -43,7 +43,7 @@ def test_promotion_is_resumed_with_a_frozen_follower(site):
     standby = site.standby(count=1)
     os.kill(follower := helpers(standby)[0], signal.SIGSTOP)
     try:
-        assert "goes on" in site.run("promote", "-p", standby.port, "--timeout", 0, code=1).stderr
+        assert "still in progress" in site.run("promote", "-p", standby.port, "--timeout", 0, code=1).stderr
         (promote := site.tool("promote", "-p", standby.port)).wait_for("already in progress")
     finally:
         os.kill(follower, signal.SIGKILL)

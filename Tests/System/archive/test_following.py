@@ -81,7 +81,7 @@ def test_search_indexes(site):
     empty = site.cluster(count=1)
     output = site.run("restore", "--archive", site.storage.url, "--at", "latest", "--keys", "*", "--into", "127.0.0.1:%d" % empty.port).stdout
     assert 'not restored: "FT.CREATE" "x" "SCHEMA" "n" "NUMERIC"' in output, output
-    assert "lacks the cluster's 1 search indexes" in site.run("export", site.path("dump.rdb"), "-p", primary.port).stdout
+    assert "lacks the cluster's 1 search index" in site.run("export", site.path("dump.rdb"), "-p", primary.port).stdout
     site.run("promote", "-p", standby.port)
     assert [reader("FT._LIST"), found(reader, "x")] == [[b"x"], [1, b"c"]]
     assert "search indexes: 1, with up to" in site.run("status", "-p", standby.port, code=None).stdout
@@ -254,7 +254,7 @@ def test_full_memory_defers_the_promotion(site):
     for kind in KINDS:
         build(writer, kind, 1500, 1000)
     wait_for_error(standby, "OOM")
-    assert "goes on" in site.run("promote", "-p", standby.port, "--timeout", 2, code=1).stderr
+    assert "still in progress" in site.run("promote", "-p", standby.port, "--timeout", 2, code=1).stderr
     assert site.listing()["promoted"] is False
     assert reader("CONFIG SET maxmemory 0") == "OK"
     wait(lambda: reader("DEL nothing") == 0, "the promotion has gone on")

@@ -156,7 +156,7 @@ def test_time_with_an_offset(site):
         text = moment.astimezone(datetime.timezone(datetime.timedelta(hours=hours))).isoformat()
         assert site.restore(text, "--config", site.new_node()[1])["time"] == round(moment.timestamp() * 1000), text
     for zone in "", "+24:00", "+01:60", "+1", ".Z":
-        assert "is no time" in site.refusal("2026-12-18T01:00:00" + zone), zone
+        assert "is not a time" in site.refusal("2026-12-18T01:00:00" + zone), zone
 
 
 def test_way_out_of_a_damaged_manifest(site):

@@ -164,7 +164,7 @@ def test_failures(site):
     browser.see("is drained", ".operation", seconds=60)
     browser.click("Remove")
     browser.submit("n4")
-    browser.see("no member any more", ".operation", seconds=60)
+    browser.see("no longer a member", ".operation", seconds=60)
 
     browser.click("", ".ribbon g")
     browser.click("Split")

@@ -135,7 +135,7 @@ def test_move_is_incomplete_while_the_node_reaches_no_peer(site):
         node.start()
     added = subprocess.run([TOOL, "node", "add", "127.0.0.1:%d" % moved[3].port, "--cluster-port", str(moved[3].peer_port), "--wait", "5",
                             "--host", "127.0.0.1:%d" % moved[0].ready().port], capture_output=True, text=True)
-    assert added.returncode != 0 and "reaches none of its peers" in added.stderr, added
+    assert added.returncode != 0 and "cannot reach any of its peers" in added.stderr, added
 
 
 def archive(node, field):

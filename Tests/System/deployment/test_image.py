@@ -158,7 +158,7 @@ def check_archive(deployment):
     node = deployment.nodes["node1"]
     expect_output(node.execute("skein", "config", "set", "archive-url", deployment.archive), "", "the archive is turned on")
     wait(lambda: "restorable:" in node.execute("skein", "archive", "list", deployment.archive)[1], "it reaches S3 over TLS", 90)
-    expect_output(node.execute("skein", "archive", "verify", deployment.archive), "whole", "the archive is whole")
+    expect_output(node.execute("skein", "archive", "verify", deployment.archive), "intact", "the archive is intact")
     expect_output(deployment.run("skein", "archive", "list", deployment.archive), "CERTIFICATE_VERIFY_FAILED",
                   "with the image's own CA file, that server is refused", code=2)
 

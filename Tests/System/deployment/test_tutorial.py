@@ -66,7 +66,7 @@ while not (select.select([notices], [], [], 0.1)[0] and b"READY=1" in notices.re
 }
 
 # What cron would do at night, with as little environment.
-CRON = """env -i HOME="$HOME" PATH=/usr/bin:/bin sh -c "$(sed 's/.*  root  //' /etc/cron.d/skein-backup)"  # whole, 1 keys
+CRON = """env -i HOME="$HOME" PATH=/usr/bin:/bin sh -c "$(sed 's/.*  root  //' /etc/cron.d/skein-backup)"  # intact, 1 key
 """
 # What the tutorial claims without showing it.
 CLAIMS = """curl -sS --cacert ca.crt -u "admin:$SKEIN_PASSWORD" https://10.0.0.1:8081/get/shop:greeting  # hello world

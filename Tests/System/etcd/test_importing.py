@@ -131,7 +131,7 @@ def test_other_importers(site):
         assert [refusal(theirs.put, "forgotten")[0], refusal(theirs.grant, 60)[0]] == [8, 8], "the source is fenced"
         theirs.delete(**prefix("key/"))
     old.says("this import has ended")
-    assert "leases already" in run(*command(source, node, "--cut-over"), code=1)
+    assert "already has" in run(*command(source, node, "--cut-over"), code=1)
     assert "no import" in run(*command(source, node, "--abort"), code=1)
     assert state(ours) == expected
 
@@ -141,7 +141,7 @@ def test_resuming(site):
     (source,), (node,) = site.reference(), site.cluster(1)
     theirs = source.grpc()
     fill(theirs, 300)
-    for compacts, says in (False, "loaded 307 keys"), (True, "resuming after"), (False, "loaded 1 keys"):
+    for compacts, says in (False, "loaded 307 keys"), (True, "resuming after"), (False, "loaded 1 key "):
         importer = Interactive(site, "importer", *command(source, node))
         importer.says(says)
         importer.says("in sync")

@@ -58,7 +58,7 @@ def test_restore(site):
     old.client().ok("SET", "key", 1)
     run(TOOL, "backup", site.path("backups"), "-p", old.port)
     assert "21 keys" in run(TOOL, "backup", "verify", site.path("backups"))
-    assert ": 1 keys" in run(TOOL, "export", site.path("dump.rdb"), "--from", site.path("backups"))
+    assert ": 1 key" in run(TOOL, "export", site.path("dump.rdb"), "--from", site.path("backups"))
     old.stop()
     run(TOOL, "check", old.dir)
     revisions = dict.fromkeys(NAMES, 0)

@@ -31,7 +31,7 @@ def test_ports(site):
     first, second, third = members = site.cluster(3)
     base = nodes.free_base_port(6)
     etcd(first, "create", "a", "--etcd-port", base)
-    assert "exists already" in etcd(first, "create", "a", code=1)
+    assert "already exists" in etcd(first, "create", "a", code=1)
     assert "(tenant a)" in etcd(first, "create", "b", "--etcd-port", base + 2, code=1)
     assert "no tenant b" in etcd(first, "set", "b", "--quota", "1mb", code=1)
     for number, node in enumerate(members):
@@ -62,8 +62,8 @@ def test_deletion(site):
     client = node.grpc()
     client.put("k")
     assert "no tenant other" in etcd(node, "delete", "other", code=1)
-    assert "Say --yes" in etcd(node, "delete", "default", code=1)
-    for reply, writes, result in (b"n", False, "nothing was deleted"), (b"y", True, "has changed meanwhile"), (b"y", False, "deleted default"):
+    assert "Pass --yes" in etcd(node, "delete", "default", code=1)
+    for reply, writes, result in (b"n", False, "nothing was deleted"), (b"y", True, "was modified in the meantime"), (b"y", False, "deleted default"):
         assert client.get("k") == b""
         tool = Interactive(site, "delete", TOOL, "etcd", "delete", "default", "-p", node.port)
         tool.says("[y/N]")
@@ -115,7 +115,7 @@ def test_restore(site):
             (sealed(header, load, "END 1", "END"), "malformed"), (sealed(header, load, "LEASE 1 x", "END"), "malformed")]:
         assert problem in (output := attempt("copy", data, 1)), output
         assert copy.contents() == {}
-    assert "leases already" in attempt("default", saved, 1)
+    assert "already has" in attempt("default", saved, 1)
 
     etcd(node, "set", "copy", "--quota", "100kb")
     assert "exceeds the tenant's quota" in attempt("copy", saved, 1)

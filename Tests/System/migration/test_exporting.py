@@ -282,7 +282,7 @@ def test_cut_over(site, reference):
     ours, theirs = site.client(skein.base), site.client(replica.port)
     command = [TOOL, "export", "redis://127.0.0.1:%d" % replica.port, "--cut-over", "-p", skein.base]
     fill(skein.base, count=500, fields_expire=reference != "redis7")
-    assert "no replica" in run(*command, code=1)
+    assert "not a replica" in run(*command, code=1)
     theirs("REPLICAOF", "127.0.0.1", skein.ports[-1])
     wait_until_sent(site.client(skein.ports[-1]))
 

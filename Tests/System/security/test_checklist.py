@@ -61,4 +61,4 @@ def test_scheduled_backups(site):
     service = cluster.localized(service)
     for command in re.findall("(?m)^ExecStart=(.*)", service):
         run("env", "-i", "PATH=" + os.path.dirname(TOOL), *re.findall(r"(?m)^Environment=(\S*)$", service), *command.split())
-    assert run(TOOL, "backup", "verify", node.backup_dir, "--encryption-key-file", cluster.key_file).count("whole, 1 keys") == 2
+    assert run(TOOL, "backup", "verify", node.backup_dir, "--encryption-key-file", cluster.key_file).count("intact, 1 key") == 2

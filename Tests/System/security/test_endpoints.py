@@ -29,7 +29,7 @@ ENDPOINTS = [
     ("POST nodes", {"address": "{address}", "cluster_port": "{cluster_port}"}, lambda message: "member" in message),
     ("POST nodes/{node}/drain", None, lambda message: message),
     ("DELETE nodes/{node}/drain", None, lambda message: message),
-    ("DELETE nodes/{node}", None, lambda message: "no member any more" in message),
+    ("DELETE nodes/{node}", None, lambda message: "no longer a member" in message),
     ("POST groups/{group}/merge", {"with": "{half}"}, lambda message: "has the slots" in message),
     ("GET operations", None, lambda reply: {each["state"] for each in reply["operations"]} == {"done"}),
     ("GET operations/{id}", None, lambda reply: reply["state"] == "done"),

@@ -116,6 +116,6 @@ def test_crash_of_a_local_node(site):
     running.wait_for("verifying Skein")
     os.kill(int(run("pgrep", "-f", r"^\S*skein-server %s/.*/n2.conf" % site.dir)), signal.SIGABRT)
     result = running.result(1)
-    assert len(result["crashes"]) == 1 and result["crashes"][0].startswith("n2 has ended by itself"), result
+    assert len(result["crashes"]) == 1 and result["crashes"][0].startswith("n2 exited unexpectedly"), result
     kept, = [line.split()[-1] for line in result["warnings"] if "are kept" in line]
     assert os.path.exists(kept + "/n2.log")

@@ -173,7 +173,7 @@ import WAL
         #expect(account[0].hasSuffix("missing: n2, n3"))
         let names = doubtful.map { "g\($0.id)" }.joined(separator: ", ")
         #expect(
-            account.contains { $0.hasPrefix("  the last writes to \(names), of") }, "\(account)")
+            account.contains { $0.hasPrefix("  the last writes to \(names), for") }, "\(account)")
         // Only what the stale node alone has left is old.
         let client = try cluster.open(0)
         let map = try remains(of: cluster.nodes[3]).map

@@ -87,7 +87,7 @@ import Testing
         let status = try status(try formed(["a", "b", "c"])) {
             if $0["kind"] == "replica", $0["number"] == number { $0["outgoing"] = "1" }
         }
-        let reason = "\(title) would keep 0 of 1 voters: a move is in progress"
+        let reason = "\(title) would keep 0 of 1 voter: a move is in progress"
         #expect(status.regions.map(\.reason) == [reason, nil, nil])
         #expect(status.verdict == .degraded)
     }

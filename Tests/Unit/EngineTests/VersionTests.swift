@@ -111,7 +111,7 @@ import Testing
             cluster.run(until: {
                 cluster.lines.contains {
                     $0.contains("meet-failed")
-                        && $0.contains("the cluster has come to version 2")
+                        && $0.contains("the cluster is at version 2")
                         || $0.contains("meet-failed") && $0.contains("it speaks version 1 of")
                 }
             }), "\(cluster.lines.suffix(10))")
@@ -176,7 +176,7 @@ import Testing
         cluster.run(milliseconds: 3000)
         for node in cluster.nodes {
             #expect(
-                node.lines.contains { $0.contains("processor is of another architecture") },
+                node.lines.contains { $0.contains("has a different CPU architecture") },
                 "\(node.name): \(node.lines)")
         }
         #expect(cluster.replica(2)?.leader == nil)

@@ -57,7 +57,7 @@ import Testing
             sealed(body.replacing("skein-backup 1", with: "skein-backup 2")),
         ] {
             let error = #expect(throws: ManifestError.self) { try BackupManifest(text) }
-            #expect(error?.description.contains("a newer program") == true)
+            #expect(error?.description.contains("a newer version") == true)
         }
     }
 }

@@ -42,7 +42,7 @@ public enum DataDirectoryError: Error, Equatable, Sendable, CustomStringConverti
             "dir \(path) is in use by \(process.map { "process \($0)" } ?? "another process"): "
                 + "stop that one, or give this node a directory of its own"
         case .noData(let path):
-            "no Skein data here: \(path) holds neither a log nor a snapshot; name what 'dir' says in the node's configuration"
+            "no Skein data here: \(path) holds neither a log nor a snapshot; use the directory that 'dir' names in the node's configuration"
         case .failed(let error):
             "\(error). dir must be a directory that this user can write to and that has free space"
         }

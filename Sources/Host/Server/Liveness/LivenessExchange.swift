@@ -173,7 +173,7 @@ final class LivenessExchange {
                 nextWarningAt = bootInstant() + .seconds(60)
                 let address = connection.stream.peerAddress?.description ?? "unknown"
                 log.warning(
-                    "liveness-refused addr=\(address) node=\(node.raw) reason=\"another cluster, or no member\""
+                    "liveness-refused addr=\(address) node=\(node.raw) reason=\"another cluster, or not a member\""
                 )
             }
             lost(connection, reason: "refused")

@@ -164,7 +164,7 @@ final class JoinRequest: TCPStreamOwner {
     private func noteEnd() {
         guard !wasMember, count == 0 || !"*+-".utf8.contains(memory[0]) else { return }
         let place = places[(next - 1) % places.count]
-        tell("\(place.host):\(place.port) closed the connection: name a member's port for clients")
+        tell("\(place.host):\(place.port) closed the connection: use a member's client port")
     }
 
     func readBuffer(for _: TCPStream) -> UnsafeMutableRawBufferPointer {

@@ -222,7 +222,7 @@ extension Groups {
         if events.removed {
             context.log(
                 .warning,
-                "removed group=\(group) reason=\"this node is no member of the group any more\"")
+                "removed group=\(group) reason=\"this node is no longer a member of the group\"")
         }
     }
 

@@ -34,7 +34,7 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
         case .wouldFoundAnother(let members):
             "the node's cluster has \(members) members, but this configuration would found another one if the data directory were lost: add 'join yes', or the --join that it was started with"
         case .foundingInProgress:
-            "the founding of the node's cluster is not over: start it with 'join no' and the initial-cluster that it had"
+            "the node's cluster has not finished bootstrapping: start it with 'join no' and the initial-cluster that it had"
         case .members(let what):
             "initial-cluster does not fit the data directory: \(what)"
         case .version(let cluster, let spoken):

@@ -40,7 +40,7 @@ function lines(reply) {
 // Each request has a connection of its own, so the database and an open transaction are kept here.
 async function reply(words) {
   const name = words[0].toUpperCase();
-  if (/^(WATCH|AUTH|HELLO|RESET|READONLY|SKEIN\.CONSISTENCY)$/.test(name)) throw new Error(`${name} needs a connection that lasts: use redis-cli.`);
+  if (/^(WATCH|AUTH|HELLO|RESET|READONLY|SKEIN\.CONSISTENCY)$/.test(name)) throw new Error(`${name} needs a persistent connection: use redis-cli.`);
   if (name === "MULTI" && !queued || name === "DISCARD" && queued) {
     queued = queued ? null : [];
     return "OK";

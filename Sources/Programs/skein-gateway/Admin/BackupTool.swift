@@ -110,7 +110,7 @@ struct BackupTool: Sendable {
             progress(.init(percent, of: 100, String(words[2])))
         }
         let taken = try JSONDecoder().decode(Taken.self, from: output)
-        let result = "\(taken.keys) \(taken.keys == 1 ? "key" : "keys") in \(taken.path)"
+        let result = "\(plural(taken.keys, "key")) in \(taken.path)"
         return (result + (taken.warning.map { ". Warning: \($0)" } ?? ""), taken.warning)
     }
 
@@ -160,7 +160,8 @@ struct BackupTool: Sendable {
         let isListing = arguments[0] == "list" && report == nil && !printed.isEmpty
         guard process.terminationStatus != 0, !isListing else { return printed }
         throw Failure(
-            .badGateway, report?["error"] ?? "skein backup ended with \(process.terminationStatus)")
+            .badGateway, report?["error"] ?? "skein backup exited with \(process.terminationStatus)"
+        )
     }
 
     private static func onThread<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async

@@ -107,7 +107,7 @@ struct ConsoleRoutes: Sendable {
             else {
                 throw Failure(
                     .unprocessableContent,
-                    "\(names[0]) needs a connection that lasts: use redis-cli")
+                    "\(names[0]) needs a persistent connection: use redis-cli")
             }
             // Without the secret, the node takes every caller for the gateway, which may be local.
             if names[0] == "DEBUG", clients.secret == nil,

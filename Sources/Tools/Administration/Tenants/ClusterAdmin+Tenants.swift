@@ -72,7 +72,7 @@ extension ClusterAdmin {
     public func createTenant(_ name: String, _ settings: TenantSettings) async throws -> JSON {
         guard try await !tenant(name).exists else {
             throw AdminError(
-                .refused, "the tenant \(name) exists already: change it with skein etcd set")
+                .refused, "the tenant \(name) already exists: change it with skein etcd set")
         }
         return try await configure(name, settings, creates: true)
     }
@@ -106,7 +106,7 @@ extension ClusterAdmin {
             guard try await tenant(name).revision != revision else { throw error }
             throw AdminError(
                 .refused,
-                "nothing was deleted: \(name) has changed meanwhile. Stop its clients, or close its ports with skein etcd set \(name) --etcd-port 0"
+                "nothing was deleted: \(name) was modified in the meantime. Stop its clients, or close its ports with skein etcd set \(name) --etcd-port 0"
             )
         }
     }

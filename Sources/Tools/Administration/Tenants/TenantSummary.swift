@@ -38,7 +38,7 @@ struct TenantSummary: Sendable {
         }
         if !closedEndpoints.isEmpty {
             lines.append(
-                "etcd tenant \(name) is not served on \(closedEndpoints.joined(separator: ", ")): another program has the port, or skein-gateway does not run. See the node's log"
+                "etcd tenant \(name) is not served on \(closedEndpoints.joined(separator: ", ")): another program is using the port, or skein-gateway is not running. See the node's log"
             )
         }
         return lines

@@ -129,7 +129,9 @@ public struct ArchiveIdentity: Equatable, Sendable {
             var reader = ByteReader(object.span)
             identity = try ArchiveIdentity(from: &reader)
         } catch { throw .damaged("\(ArchiveFolder.identity) is damaged") }
-        guard let identity else { throw .refused("a newer program has written the archive") }
+        guard let identity else {
+            throw .refused("the archive was written by a newer version of Skein")
+        }
         self = identity
     }
 

@@ -1,3 +1,4 @@
+import Administration
 public import DataFiles
 internal import Raft
 internal import Recovery
@@ -23,16 +24,16 @@ public struct DirectoryCheck {
         try tellSnapshots(in: directory, report)
         if report.isCut {
             lines.append(
-                "the log was cut behind batch \(report.lastBatch): the next start takes what is lost from the peers"
+                "the log was truncated after batch \(report.lastBatch): at its next start, the node fetches the lost entries from its peers"
             )
         } else if let refusal = report.refusal {
-            problems.append("the log: \(refusal); a node does not start on it")
+            problems.append("the log: \(refusal); a node cannot start with this log")
         }
     }
 
     private mutating func tell(_ report: WALReport) {
         lines.append(
-            "log: \(report.segments.count) segments, \(report.liveBytes) bytes in use, whole up to batch \(report.lastBatch)"
+            "log: \(plural(report.segments.count, "segment")), \(report.liveBytes) bytes in use, intact up to batch \(report.lastBatch)"
         )
         for segment in report.segments {
             let note = segment.isObsolete ? ", not needed" : ""
@@ -50,13 +51,14 @@ public struct DirectoryCheck {
         }
         if let torn = report.tornTail {
             lines.append(
-                "  torn tail: \(torn.bytes) bytes that were never synced; a start drops them")
+                "  torn tail: \(torn.bytes) bytes that were never synced; the next start discards them"
+            )
         }
         for group in report.groups {
             let vote = group.vote == 0 ? "none" : "\(group.vote)"
             let entries =
                 group.lastIndex < group.firstIndex
-                ? "no entry behind \(group.lastIndex)"
+                ? "no entry after \(group.lastIndex)"
                 : "entries \(group.firstIndex)...\(group.lastIndex)"
             lines.append(
                 "  \(group.group): term \(group.term), vote \(vote), \(entries)\(group.isComplete ? "" : ", with gaps")"
@@ -74,7 +76,7 @@ public struct DirectoryCheck {
             switch found {
             case .whole(let summary):
                 lines.append(
-                    "  \(id): whole, \(summary.fileBytes) bytes, \(summary.rawBytes) unpacked")
+                    "  \(id): intact, \(summary.fileBytes) bytes, \(summary.rawBytes) uncompressed")
                 usable[id.group.raw] = max(usable[id.group.raw] ?? 0, id.index)
             case .damaged(let reason), .unreadable(let reason):
                 lines.append("  \(id): \(reason)")
@@ -93,7 +95,7 @@ public struct DirectoryCheck {
             }
             if isMadeAgain == true { continue }
             problems.append(
-                "\(group.group): the log begins at entry \(group.firstIndex), and no whole snapshot reaches it; a peer must send one"
+                "\(group.group): the log begins at entry \(group.firstIndex), and no intact snapshot reaches it; a peer must send one"
             )
         }
     }

@@ -16,7 +16,7 @@ extension DirectoryRecovery {
             let skip = try CommandSkip(
                 command, in: try Self.read(directory, mayRepair: false, &lines))
             guard !skip.isDone else {
-                self.init(lines, .needless("nothing to do: this node skips \(command) already"))
+                self.init(lines, .needless("nothing to do: this node already skips \(command)"))
                 return
             }
             self.init(lines + skip.account, .ready(command)) {

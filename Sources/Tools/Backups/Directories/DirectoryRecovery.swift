@@ -113,7 +113,7 @@ public final class DirectoryRecovery {
             switch found {
             case .whole(let summary): whole.append(summary)
             case .damaged(let reason), .unreadable(let reason):
-                lines.append("  snapshot \(id) is given up: \(reason)")
+                lines.append("  snapshot \(id) is discarded: \(reason)")
             }
         }
         lines += times(of: directory, source.segments, whole)

@@ -1,3 +1,4 @@
+import Administration
 public import DataFiles
 internal import Engine
 internal import Glibc
@@ -40,17 +41,17 @@ public struct DirectoryRepair {
             refusals.append(
                 hasPeers
                     ? "\(error)"
-                    : "the log: \(refusal) No other member has what it held, so nothing is cut"
+                    : "the log: \(refusal) No other member has these entries, so the log is not truncated"
             )
             return known
         }
         if let repair = log.repair {
             lines.append(
-                "the log is cut behind batch \(repair.lastBatch); \(repair.setAside.count) files are set aside as damaged-wal-*; the node does not vote until its peers have restored the lost entries"
+                "the log is truncated after batch \(repair.lastBatch); \(plural(repair.setAside.count, "file is", "files are")) set aside as damaged-wal-*; the node does not vote until its peers have restored the lost entries"
             )
             losses += report.entriesLost(in: log)
         } else {
-            lines.append("the log is damaged only where whole snapshots hold all of it")
+            lines.append("the log is damaged only in entries that intact snapshots cover")
         }
         return log.groups.map { ($0.group, $0.firstIndex) }
     }
@@ -76,7 +77,7 @@ public struct DirectoryRepair {
                 first == 1 || whole.contains { $0.group == id.group && $0.index + 1 >= first }
             guard isSpare || hasPeers else {
                 refusals.append(
-                    "snapshot \(id): \(reason). It is the only one that the log goes on from, and no other member has the state"
+                    "snapshot \(id): \(reason). It is the only snapshot that the log continues from, and no other member has the state"
                 )
                 continue
             }

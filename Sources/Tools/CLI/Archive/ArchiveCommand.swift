@@ -10,7 +10,7 @@ internal import ToolSupport
 struct ArchiveCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "archive",
-        abstract: "Inspects and maintains the continuous archive that archive-url turns on.",
+        abstract: "Inspects and maintains the continuous archive that archive-url enables.",
         subcommands: [
             ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveBackup.self,
             ArchivePrune.self, ArchiveRun.self,
@@ -36,8 +36,9 @@ struct ArchiveStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Shows how far the archive lags behind the cluster.",
         discussion: """
-            The nodes measure the lag, so the storage need not be reachable. Exits with 1 if the cluster has no \
-            archive, or if that has no restorable point yet or needs attention.
+            The nodes measure the lag, so this command needs no access to the storage. Exits with \
+            1 if the cluster has no archive, or if the archive has no restorable point yet or \
+            needs attention.
             """)
 
     @OptionGroup var member: Member
@@ -67,8 +68,9 @@ struct ArchiveBackup: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Adds a base backup to the archive now.",
         discussion: """
-            The backup copies every group again, so it and all later points depend on nothing that the archive held before. \
-            Waits until it can be restored. Once it has begun, it continues if the command is interrupted.
+            Copies every group again, so that this backup and all later points are independent of \
+            the archive's earlier contents. The command waits until the backup can be restored. \
+            Once started, the backup continues even if the command is interrupted.
             """)
 
     @OptionGroup var member: Member

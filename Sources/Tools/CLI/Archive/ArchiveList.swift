@@ -10,8 +10,8 @@ struct ArchiveList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list", abstract: "Lists the times and the named points that can be restored.",
         discussion: """
-            Pass either to 'skein restore --archive URL --at'. Needs no running cluster. Exits with 1 if the archive \
-            is damaged, and with 2 if it cannot be read.
+            Pass a time or a name to 'skein restore --archive URL --at'. No running cluster is \
+            needed. Exits with 1 if the archive is damaged, and with 2 if it cannot be read.
             """)
 
     @OptionGroup var location: ArchiveLocation

@@ -1,3 +1,4 @@
+internal import Administration
 internal import ArchiveFormat
 internal import Archiver
 internal import ArgumentParser
@@ -12,22 +13,24 @@ internal import ToolSupport
 /// `skein archive prune URL`
 struct ArchivePrune: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "prune", abstract: "Deletes old history from an archive at once.",
+        commandName: "prune", abstract: "Deletes old history from an archive immediately.",
         discussion: """
-            Needs write access to the storage, but no cluster and no free space. It first replays the latest point, and deletes \
-            nothing unless that succeeds. A restore that is reading the archive may have to be repeated.
+            Needs write access to the storage, but no running cluster and no free space. It first \
+            replays the latest point, and deletes nothing if the replay fails. A restore that is \
+            reading the archive at the same time may have to be repeated.
 
-            Afterwards the archive grows again to what archive-retention and archive-keep-bases say. If they were lowered to \
-            these values, they apply without the usual delay.
+            Afterwards the archive grows back to the limits set by archive-retention and \
+            archive-keep-bases. If you have lowered those directives to the values given here, \
+            they take effect without the usual delay.
             """)
 
     @Option(help: "Seconds of history to keep, before the latest point.")
     var retention: UInt32
 
-    @Option(help: "Base backups to keep, however old.")
+    @Option(help: "The number of base backups to keep, regardless of age.")
     var keepBases: UInt16 = 2
 
-    @Flag(help: "Only say what would be kept.")
+    @Flag(help: "Show what would be kept, without deleting anything.")
     var dryRun = false
 
     @Flag(help: "Do not replay the latest point first.")
@@ -61,7 +64,7 @@ struct ArchivePrune: ParsableCommand {
         let start = kept.timelines.first?.times.map { UTCTime.text(milliseconds: $0.lowerBound) }
         Output.result(["objects": .integer(count), "from": JSON(start), "dry_run": .bool(dryRun)]) {
             [
-                "\(count) objects of old history \(dryRun ? "would be" : "were") deleted; the rest begins at \(start ?? "no time yet")"
+                "\(dryRun ? "would delete" : "deleted") \(plural(count, "object")) of old history; earliest restorable time: \(start ?? "none yet")"
             ]
         }
     }

@@ -10,7 +10,7 @@ internal import ToolSupport
 /// `skein archive run`
 struct ArchiveRun: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "The archiver, which the nodes start by themselves.",
+        commandName: "run", abstract: "Runs the archiver. Nodes start it automatically.",
         shouldDisplay: false)
 
     @Argument(help: "What archive-url says.")
@@ -22,7 +22,7 @@ struct ArchiveRun: ParsableCommand {
     @Option(help: "Seconds of history to keep. Without it, nothing expires.")
     var retention = UInt32.max
 
-    @Option(help: "Base backups to keep, however old.")
+    @Option(help: "The number of base backups to keep, regardless of age.")
     var keepBases = 2
 
     @Option(help: "Seconds between verifications; 0 for none.")
@@ -31,7 +31,7 @@ struct ArchiveRun: ParsableCommand {
     @Option(help: "The node's data directory.")
     var dataDirectory: String?
 
-    @Flag(help: "Exit when standard input ends.")
+    @Flag(help: "Exit when standard input is closed.")
     var endWithInput = false
 
     @OptionGroup var encryption: Encryption

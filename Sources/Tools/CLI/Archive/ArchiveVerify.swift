@@ -1,3 +1,4 @@
+import Administration
 import ArchiveFormat
 import Archiver
 import ArgumentParser
@@ -11,16 +12,16 @@ internal import ToolSupport
 /// `skein archive verify URL`
 struct ArchiveVerify: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "verify", abstract: "Reads and replays an archive, and says what is damaged.",
+        commandName: "verify", abstract: "Reads and replays an archive, and reports any damage.",
         discussion: """
-            Checks every object. Then it replays the log from each base to the next, and compares the \
-            two states. It needs no cluster, and never writes to the archive.
+            Checks every object, then replays the log from each base backup to the next and \
+            compares the two states. It needs no running cluster, and never writes to the archive.
 
-            The replay holds one group at a time in memory. It gives up rather than take more than \
-            half of the available memory, which a node on this machine may need.
+            The replay holds one group at a time in memory. It stops if it would need more than \
+            half of the available memory, because a node on this machine may need the rest.
 
-            Exits with 0 when all is whole, with 1 when something is damaged, with 2 when the archive \
-            cannot be read or memory is short.
+            Exits with 0 if everything is intact, with 1 if something is damaged, and with 2 if \
+            the archive cannot be read or there is not enough memory.
             """)
 
     @Flag(help: "Only check the objects, without a replay.")
@@ -34,7 +35,7 @@ struct ArchiveVerify: ParsableCommand {
     @OptionGroup var output: Output
 
     func validate() throws {
-        if quick, newest { throw ValidationError("--quick and --newest exclude each other.") }
+        if quick, newest { throw ValidationError("--quick and --newest cannot be used together.") }
     }
 
     func run() throws {
@@ -66,8 +67,8 @@ struct ArchiveVerify: ParsableCommand {
                 ]
             }
             return [
-                "whole" + (newest ? "" : ", \(objects) objects")
-                    + (quick ? "" : ", \(compared) bases equal their replay")
+                "intact" + (newest ? "" : ", \(plural(objects, "object"))")
+                    + (quick ? "" : ", \(plural(compared, "base backup")) matched the replayed log")
             ]
         }
         if !problems.isEmpty { throw ExitCode(1) }

@@ -86,7 +86,7 @@ final class EtcdImport {
         guard earlier.source == source.clusterID, earlier.revision <= sourceRevision else {
             throw ImportTarget.Refusal(
                 description:
-                    "the tenant \(target.tenant) has an unfinished import from another etcd, or this one has lost data since. Say --flush to discard that copy and start over"
+                    "the tenant \(target.tenant) has an unfinished import from another etcd, or this one has lost data since. Pass --flush to discard that copy and start over"
             )
         }
         revision = try target.resume(from: earlier.source)
@@ -147,7 +147,7 @@ final class EtcdImport {
         liftEarlierFence()
         Output.result(["cut_over": .bool(false)]) {
             [
-                "the import is given up; the tenant \(target.tenant) is empty, and serves clients again"
+                "the import was aborted; the tenant \(target.tenant) is empty, and serves clients again"
             ]
         }
     }
@@ -178,7 +178,7 @@ final class EtcdImport {
         try recordProgress()
         failingSince = nil
         isInsideRevision = false
-        tell("loaded \(count) keys at revision \(current) in \(seconds(since: begun)) s")
+        tell("loaded \(plural(count, "key")) at revision \(current) in \(seconds(since: begun)) s")
     }
 
     /// Makes the tenant's keys those of the source at a revision. Returns the number of keys that differed.
@@ -192,7 +192,7 @@ final class EtcdImport {
                 from: start, to: page.next ?? [0], with: page.pairs, at: revision)
             position = page.next
             read += page.pairs.count
-            progress.show("\(read) keys read")
+            progress.show("\(plural(read, "key")) read")
         }
         return differing
     }
@@ -242,7 +242,7 @@ final class EtcdImport {
         let goal = try source.revision()
         var heardAt = now()
         while revision < goal || isInsideRevision {
-            progress.show("lag \(max(0, goal - revision)) revisions")
+            progress.show("lag \(plural(max(0, goal - revision), "revision"))")
             if try applyBatch() { heardAt = now() }
             guard now() - heardAt < Self.silenceMax else {
                 throw EtcdSource.HistoryLost(
@@ -303,11 +303,11 @@ final class EtcdImport {
         if let current = try? source.revision(), current != revision {
             throw ImportTarget.Refusal(
                 description:
-                    "the tenant serves the keys of revision \(revision), but the source has gone on to \(current) during the cut-over. Those changes are not copied"
+                    "the tenant serves the keys of revision \(revision), but the source advanced to \(current) during the cut-over. Those changes are not copied"
             )
         }
         tell(
-            "cut over: \(loaded.keys) keys and \(leases.count) leases at revision \(served). Stop etcd, and point its clients at Skein."
+            "cut over: \(plural(loaded.keys, "key")) and \(plural(leases.count, "lease")) at revision \(served). Stop etcd, and point its clients at Skein."
         )
         Output.result([
             "cut_over": .bool(true), "keys": .integer(loaded.keys),
@@ -325,10 +325,10 @@ final class EtcdImport {
         guard try reconcile(at: revision) == 0 else {
             throw ImportTarget.Refusal(
                 description:
-                    "\(differing) keys differ: the source's history has changed. Run the import again with --flush"
+                    "\(plural(differing, "key differs", "keys differ")): the source's history has changed. Run the import again with --flush"
             )
         }
-        tell("\(differing) keys differed, and were copied again")
+        tell("\(plural(differing, "key")) differed, and had to be copied again")
     }
 
     /// Returns the leases; nil if the source has changed a key or granted a lease within `quietSeconds`.

@@ -127,7 +127,7 @@ final class EtcdSource {
         {
             throw ImportTarget.Refusal(
                 description:
-                    "not cut over: the source cannot be fenced (\(error)). Use a user with the role root, or stop all clients yourself and say --writers-stopped"
+                    "not cut over: the source cannot be fenced (\(error)). Use a user with the role root, or stop all clients yourself and pass --writers-stopped"
             )
         }
     }

@@ -50,7 +50,7 @@ public final class TenantImport {
         guard found.state != "serving" || found.keys == 0 && found.leases == 0 else {
             throw ImportTarget.Refusal(
                 description:
-                    "the tenant \(tenant) has \(found.keys) keys and \(found.leases) leases already: choose another, or run skein etcd delete \(tenant)"
+                    "the tenant \(tenant) already has \(plural(found.keys, "key")) and \(plural(found.leases, "lease")): choose another, or run skein etcd delete \(tenant)"
             )
         }
         try step(words("BEGIN"))

@@ -30,7 +30,7 @@ public struct TenantSnapshot {
                     == bytes.extracting(last: Digest.byteCount).withUnsafeBytes { Array($0) }
         }
         guard isIntact else {
-            throw refusal("is damaged, or is no snapshot: its checksum is wrong")
+            throw refusal("is damaged, or is not a snapshot: its checksum is wrong")
         }
         revision = try forEachStep { _, _ in }
     }
