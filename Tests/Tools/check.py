@@ -151,6 +151,9 @@ def check_docstrings(paths):
             continue
         for offset, name in docstrings.unknown_parameters(text):
             problem("%s:%d: there is no parameter '%s'" % (path, line_at(text, offset), name))
+        if path.startswith("Sources/"):
+            for offset, words in docstrings.vague_openings(text):
+                problem("%s:%d: a docstring must not begin with '%s': name what it describes" % (path, line_at(text, offset), words))
         for offset, comment in docstrings.comments(text):
             for name in docstrings.unknown_names(comment, known):
                 problem("%s:%d: nothing is named '%s'" % (path, line_at(text, offset), name))

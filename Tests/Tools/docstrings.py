@@ -1,5 +1,5 @@
 """Finds comments in Swift source that have fallen behind the code: they describe a parameter that the declaration lacks, or
-name something that no longer exists."""
+name something that no longer exists. Also finds docstrings that cannot be read on their own."""
 
 import re
 
@@ -11,6 +11,10 @@ DOCUMENTED = re.compile(r"((?:^ *///.*\n)+)(?=((?:(?! *//).+\n)*))", re.M)
 PARAMETER = re.compile(r"^ */// - Parameter (\w+):|^ */// - Parameters:\n((?: *///  .*\n)+)", re.M)
 # `name`, `Type.name` or `name(label:)`. Other text in backticks may be a command, a directive or a formula.
 QUOTED_NAME = re.compile(r"`(\.?[A-Za-z]\w*(?:\.[A-Za-z]\w*)*(?:\((?:\w+:)*\))?)`")
+# A docstring, and the text of its first line.
+DOCSTRING = re.compile(r"^ */// *(.*)\n(?: *///.*\n)*", re.M)
+# Words that make a docstring depend on the declaration above it.
+VAGUE_OPENING = re.compile(r"(?:That|Those|The same)\b")
 
 
 def comments(source):
@@ -42,6 +46,13 @@ def unknown_parameters(source):
             for name in [single] if single else re.findall(r"^ *///   - (\w+):", several, re.M):
                 if name not in parameter_names(found[2]):
                     yield found.start(), name
+
+
+def vague_openings(source):
+    """Yields the offset and the first words of each docstring that refers to its neighbour instead of naming its subject."""
+    for found in DOCSTRING.finditer(source):
+        if opening := VAGUE_OPENING.match(found[1]):
+            yield found.start(), opening[0]
 
 
 def unknown_names(text, known):

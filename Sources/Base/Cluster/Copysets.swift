@@ -16,7 +16,7 @@ public struct Copysets: Sendable {
     public struct Team: Equatable, Sendable {
         /// Ascending.
         public let nodes: [UInt16]
-        /// The team's busiest node is in so many teams. So the team gets that fraction of a whole set's data.
+        /// The team's busiest node is in this many teams. So the team gets that fraction of a whole set's data.
         public let divisor: Int
     }
 

@@ -2,7 +2,7 @@
 ///
 /// `target` is what the system group has decided. The group's leader changes its members until they are the
 /// target's, then reports the result, and that becomes `voters`. So a change of `target` is all that it takes to
-/// move a replica, and whoever leads next goes on with it.
+/// move a replica, and whoever leads next continues with it.
 public struct Placement: Equatable, Sendable {
     /// The group's first voters, which its log does not name.
     public let founders: [UInt16]
@@ -16,7 +16,7 @@ public struct Placement: Equatable, Sendable {
     public fileprivate(set) var term: UInt64
     /// The read replicas that the group shall have: permanent learners. Ascending, and disjoint from `target`.
     public internal(set) var readers: [UInt16] = []
-    /// Those of `readers` that the group's leader has not yet reported as caught up.
+    /// The read replicas that the group's leader has not yet reported as caught up.
     public internal(set) var arrivingReaders: [UInt16] = []
 
     /// The most voters of a group, and the highest `replication-factor`.

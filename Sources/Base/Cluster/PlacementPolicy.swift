@@ -8,7 +8,7 @@ public struct PlacementPolicy: Hashable, Sendable {
         case region
     }
 
-    /// Why a text is no policy.
+    /// Why a text is not a valid policy.
     public struct SyntaxError: Error, Equatable {
         public let reason: String
 

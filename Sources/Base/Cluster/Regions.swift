@@ -14,7 +14,8 @@ extension ClusterMap {
     /// The policy that applies to a group.
     public func policy(of group: Group) -> PlacementPolicy { policies.policy(of: group.slots) }
 
-    /// The same by id. The system group and unknown groups have the cluster's policy.
+    /// The policy that applies to the group with this id. The system group and unknown groups have the cluster's
+    /// policy.
     public func policy(of id: UInt32) -> PlacementPolicy {
         group(id).map { policy(of: $0) } ?? policies.base
     }

@@ -49,7 +49,7 @@ public struct TeamRules: Sendable {
 
     private func region(of node: UInt16) -> String { members[node]?.region ?? "" }
 
-    /// Those of the others that are in a node's region.
+    /// The nodes among `others` that are in the same region as `node`.
     private func neighbors(of node: UInt16, among others: [UInt16]) -> [UInt16] {
         others.filter { $0 != node && (!regions.hasRegions || region(of: $0) == region(of: node)) }
     }

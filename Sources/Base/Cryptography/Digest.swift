@@ -7,7 +7,7 @@ public enum Digest {
 
     public static func sha256(_ message: [UInt8]) -> [UInt8] { sha256(of: message.span) }
 
-    /// The same without a copy, as of a mapped file.
+    /// Computes the SHA-256 digest without copying the message, which may be a mapped file.
     public static func sha256(of message: Span<UInt8>) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: byteCount)
         let status = unsafe message.withUnsafeBytes {

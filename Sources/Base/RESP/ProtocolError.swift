@@ -13,7 +13,7 @@ public enum ProtocolError: Error, Equatable, Sendable {
     case invalidCount
     /// `$` without a number, or with a number that is negative or above `bulkBytesMax`.
     case invalidBulkLength
-    /// More arguments, or a longer one, than a client may send before it has logged in.
+    /// More arguments, or a longer one, than a client may send before it has authenticated.
     case unauthenticatedCount, unauthenticatedBulkLength
     /// An argument that does not begin with `$`, but with this byte.
     case expectedBulk(UInt8)

@@ -44,7 +44,7 @@ public struct Configuration: Sendable, Equatable {
     public var splitShareSize = 4 << 20
     /// `split-load`: a group with more accesses per second is split if that helps to spread them; 0 for never.
     public var splitLoad = 50_000
-    /// `split-max-groups`: with so many groups none splits by itself.
+    /// `split-max-groups`: automatic splits stop at this many groups.
     public var splitMaxGroups = 128
     /// `auto-merge`: groups merge by themselves, unless `autoSplit` is off.
     public var autoMerge = true

@@ -2,7 +2,7 @@
 public struct NotifiedEvents: Sendable, Equatable {
     /// The letters for classes of events, in the order in which Redis prints them.
     private static let classes = Array("g$lshzxetdn".utf8)
-    /// Those that `A` stands for.
+    /// The event classes that `A` stands for.
     private static let common = Array("g$lshzxetd".utf8)
 
     private var letters: Set<UInt8> = []

@@ -46,7 +46,7 @@ public struct TLSDirectives: Equatable, Sendable {
     }
 }
 
-/// Users, logins and the audit log.
+/// Users, authentication and the audit log.
 public struct AccessDirectives: Equatable, Sendable {
     public enum ChannelDefault: String, CaseIterable, Sendable { case resetchannels, allchannels }
 

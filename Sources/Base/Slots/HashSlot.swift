@@ -5,7 +5,7 @@ public struct HashSlot: Hashable, Comparable, Sendable {
     /// Number of slots.
     public static let count = 16384
 
-    /// Slots are counted in blocks of so many, and groups are split between two blocks.
+    /// Slots are counted in blocks of this many, and groups are split between two blocks.
     public static let perBlock = 128
 
     /// 0 ..< 16384.

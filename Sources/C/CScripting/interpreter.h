@@ -1,7 +1,7 @@
 // Stock Lua 5.1 trusts its scripts. These rules make it safe for scripts that nobody has reviewed:
 //
 // 1. A run executes on a fiber, so a slice can end anywhere: after a number of instructions (the count hook), or by
-//    processor time (`preemption.c`), also in the middle of an instruction, a library function or the collector.
+//    CPU time (`preemption.c`), also in the middle of an instruction, a library function or the collector.
 // 2. A suspended Lua state may therefore be inconsistent. Nothing touches it except to resume it.
 // 3. All of its memory is in one heap (`heap.c`), which can be freed without Lua's help. A script is killed by freeing
 //    its interpreter, so no pcall, handler or coroutine can resist.
@@ -112,7 +112,7 @@ int compile(lua_State *state, const char *code, size_t count, const char *name);
 
 /// Says which interpreter this thread runs; null when its slice has ended.
 void set_running(skein_lua *lua);
-/// The thread's processor time. Without `skein_preemption_start` no clock is read, and executed instructions stand for it.
+/// The thread's CPU time. Without `skein_preemption_start` no clock is read, and executed instructions stand for it.
 double processor_seconds(const skein_lua *lua);
 
 // heap.c

@@ -1,4 +1,4 @@
-// Ends slices by processor time.
+// Ends slices by CPU time.
 //
 // Counting instructions does not bound a slice: one instruction may compare two strings of 100 MB, rehash a table whose
 // keys all collide, or collect millions of objects, and none of these calls a hook. So a timer on the thread's CPU clock

@@ -53,7 +53,8 @@ void skein_use_huge_pages(int is_wanted) {
         if (is_limited(RLIMIT_AS) || is_limited(RLIMIT_DATA)) return;
         // A huge page is used only if its whole range is mapped at the first fault, so the heap must grow in large steps.
         mallopt(M_TOP_PAD, STEP_BYTES);
-        // That stops glibc from raising these two thresholds by itself. They get the values at which it would stop.
+        // Setting M_TOP_PAD stops glibc from raising these two thresholds dynamically, so set them to its maximum
+        // values.
         mallopt(M_MMAP_THRESHOLD, 32 << 20);
         mallopt(M_TRIM_THRESHOLD, 64 << 20);
     }

@@ -63,7 +63,7 @@ static void on_crash(int number, siginfo_t *details, void *context) {
     if (applying.reason[0]) at = stpcpy(stpcpy(stpcpy(at, " reason=\""), applying.reason), "\"");
     *at++ = '\n';
     int file = log_path[0] ? open(log_path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC) : STDOUT_FILENO;
-    // The log may be a pipe that nobody reads. The process must end all the same.
+    // The log may be a pipe that nobody reads. The process must exit anyway.
     alarm(2);
     (void)!write(file < 0 ? STDERR_FILENO : file, line, (size_t)(at - line));
     alarm(0);

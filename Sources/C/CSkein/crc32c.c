@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-// The table form serves processors without the instruction.
+// The table form serves CPUs without the instruction.
 static uint32_t table_entry(uint32_t index) {
     uint32_t crc = index;
     for (int bit = 0; bit < 8; bit++) {

@@ -87,6 +87,6 @@ public struct BlockingClient: Sendable {
 }
 
 extension SkeinClient {
-    /// The same client for code that is not `async`.
+    /// A synchronous interface to this client, for code that is not `async`.
     public var blocking: BlockingClient { BlockingClient(self) }
 }

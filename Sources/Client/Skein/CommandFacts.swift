@@ -2,7 +2,7 @@ internal import NIOConcurrencyHelpers
 
 /// What the server says of its commands: whether they may be sent again.
 final class CommandFacts: Sendable {
-    /// These work before the client has logged in, and COMMAND does not.
+    /// These work before the client has authenticated, and COMMAND does not.
     private let known = NIOLockedValueBox<[String: Repetition]>([
         "SKEIN.READY": .harmless, "SKEIN.HEALTH": .harmless, "SKEIN.PROXY": .harmless,
         // These are common among users who may not run COMMAND.

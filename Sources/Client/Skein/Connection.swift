@@ -13,7 +13,7 @@ struct Request: Sendable {
 
 /// What came back for a request.
 struct Delivery: Sendable {
-    /// In the order of the commands. Fewer than were asked for if the connection ended.
+    /// In the order of the commands. Fewer than were asked for if the connection closed.
     var replies: [Reply]
     /// Why it ended.
     var failure: String?
@@ -45,7 +45,7 @@ final class Connection: Sendable {
         channel.eventLoop.execute { [handler] in handler.value.onPush = body }
     }
 
-    /// Ends the connection once it has received this many bytes more.
+    /// Closes the connection once it has received this many bytes more.
     func limitInput(to bytes: Int) {
         channel.eventLoop.execute { [handler] in handler.value.inputLeft = bytes }
     }
@@ -55,7 +55,7 @@ final class Connection: Sendable {
         await Task { await send(request) }.value
     }
 
-    /// Sends a request, and waits until all replies are there or the connection ends.
+    /// Sends a request, and waits until all replies are there or the connection closes.
     func send(_ request: Request) async -> Delivery {
         let promise = channel.eventLoop.makePromise(of: Delivery.self)
         let handler = handler
@@ -76,7 +76,7 @@ final class Connection: Sendable {
         try? await channel.close().get()
     }
 
-    /// Calls `body` when the connection has ended.
+    /// Calls `body` when the connection has closed.
     func whenClosed(_ body: @escaping @Sendable () -> Void) {
         channel.closeFuture.whenComplete { _ in body() }
     }
@@ -109,7 +109,7 @@ final class ReplyHandler: ChannelInboundHandler {
     private var writes = 0
     /// When the node last took or sent bytes.
     private var progressAt = NIODeadline.now()
-    /// Set when the connection has ended.
+    /// Set when the connection has closed.
     private var failure: String?
 
     private var traces: [Int64: @Sendable ([Reply]) -> Void] = [:]

@@ -75,7 +75,7 @@ struct Job {
         }
     }
 
-    /// Takes the replies to one copy; too few of them if the connection ended.
+    /// Takes the replies to one copy; too few of them if the connection closed.
     mutating func take(_ replies: ArraySlice<Reply>, failure: String?) {
         guard replies.count == replyCount, let last = replies.last else {
             lose(failure ?? "the connection was closed")

@@ -127,7 +127,7 @@ extension SkeinClient {
     }
 }
 
-/// Where a listing goes on, as a cursor says it.
+/// The position at which a listing continues, as encoded in a cursor.
 enum ListPosition: Equatable {
     /// A cursor of SCAN; `0` is the beginning of any listing.
     case scan(String)

@@ -54,7 +54,7 @@ final class NodePool: Sendable {
             return true
         }
 
-        /// Higher is better. A near node that leads nothing saves no time over a far leader, and may be cut off from it.
+        /// Higher is better. A near node that leads nothing saves no time over a far leader, and may be partitioned from it.
         func rank(_ node: Node) -> (Int, Int, Int, Int) {
             let isNear = distances.isNear(node.address)
             return (min(node.leads, 1), isNear ? 1 : 0, node.leads, isNear ? node.lot : 0)

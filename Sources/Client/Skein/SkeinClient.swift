@@ -46,11 +46,11 @@ public final class SkeinClient: Service, Sendable {
         /// Nil for plaintext. The nodes' addresses must be those of their `tls-port`.
         public var tls: TLS?
         /// Whether nodes close the connections as soon as `credentials` would no longer be accepted, instead of letting them
-        /// stay logged in. For proxies that share connections among callers.
+        /// stay authenticated. For proxies that share connections among callers.
         public var isLoginStrict = false
         /// Commands for each new connection, before `credentials`. If one gets an error, the connection is not used.
         public var preamble: [Command] = []
-        /// A connection ends if it receives more bytes than this without being idle in between. For untrusted nodes.
+        /// A connection closes if it receives more bytes than this without being idle in between. For untrusted nodes.
         package var replyBytesMax = Int.max
 
         public init() {}

@@ -7,7 +7,7 @@ public struct SkeinConnection: Sendable {
 
     /// Executes a command.
     ///
-    /// - Throws: `SkeinError.refused` for an error reply, and `unknownOutcome` if the connection ends first.
+    /// - Throws: `SkeinError.refused` for an error reply, and `unknownOutcome` if the connection closes first.
     @discardableResult
     public func command(_ name: String, _ arguments: any CommandArgument...) async throws -> Reply {
         let reply = try await pipeline([Command(name, arguments)])[0]
@@ -17,7 +17,7 @@ public struct SkeinConnection: Sendable {
 
     /// Sends commands at once, and returns their replies, errors included. Each command must have exactly one reply.
     ///
-    /// - Throws: `SkeinError.unknownOutcome` if the connection ends first, or a reply takes longer than `responseTimeout`.
+    /// - Throws: `SkeinError.unknownOutcome` if the connection closes first, or a reply takes longer than `responseTimeout`.
     public func pipeline(_ commands: [Command]) async throws -> [Reply] {
         guard !commands.isEmpty else { return [] }
         var bytes = ByteBuffer()
@@ -48,8 +48,8 @@ public struct SkeinConnection: Sendable {
 extension SkeinClient {
     /// Runs `body` with a connection of its own, and closes that afterwards.
     ///
-    /// - Parameter replyBytesMax: the connection ends when its replies exceed this.
-    /// - Throws: `SkeinError.notExecuted` if no node can be reached, `refused` if the login fails; what `body` throws.
+    /// - Parameter replyBytesMax: the connection closes when its replies exceed this.
+    /// - Throws: `SkeinError.notExecuted` if no node can be reached, `refused` if authentication fails; what `body` throws.
     public func withConnection<Value>(
         replyBytesMax: Int = .max, _ body: (SkeinConnection) async throws -> Value
     ) async throws -> Value {
@@ -67,7 +67,7 @@ extension SkeinClient {
     ///
     /// - Parameter time: how long the node may block, beyond `responseTimeout`.
     /// - Throws: `SkeinError.refused` for any error reply, `notExecuted` if no node can be reached, and `unknownOutcome` if
-    ///   the connection ends first.
+    ///   the connection closes first.
     @discardableResult
     public func command(_ command: Command, blockingFor time: Duration) async throws -> Reply {
         try check(command)

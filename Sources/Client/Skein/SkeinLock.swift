@@ -1,6 +1,6 @@
 /// A lock that its holder loses unless it renews it in time.
 ///
-/// A holder can be paused for longer than that, and then go on without knowing. So pass `token` along with each write to what
+/// A holder can be paused for longer than that, and then continue without knowing. So pass `token` along with each write to what
 /// the lock protects, and let that refuse tokens below the highest that it has seen (Kleppmann, "How to do distributed locking").
 ///
 /// It uses the keys `{name}:lock` and `{name}:token`. The second one must be neither deleted nor evicted.

@@ -138,7 +138,7 @@ private struct Subscriber: Sendable {
         }
     }
 
-    /// Returns when the connection has ended, or its node is silent or cut off from the cluster.
+    /// Returns when the connection has closed, or its node is silent or partitioned from the cluster.
     private func watch(_ connection: Connection) async {
         let (closed, closing) = AsyncStream.makeStream(of: Void.self)
         connection.whenClosed { closing.finish() }

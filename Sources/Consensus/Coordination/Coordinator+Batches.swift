@@ -11,7 +11,7 @@ struct NextBatch {
 // Small commands of several clients share one transaction, as writes share a log entry. Then each group gets two steps for
 // all of them. They are concurrent, so taking effect at one moment is one of their possible orders.
 //
-// A batch has one attempt. If that meets a lock, an error or a slow group, its jobs go on alone, so that none suffers for
+// A batch has one attempt. If that meets a lock, an error or a slow group, its jobs continue alone, so that none suffers for
 // long from the keys of another.
 extension Coordinator {
     private static let batchedBytesMax = 4096
@@ -62,7 +62,7 @@ extension Coordinator {
         }
     }
 
-    /// Lets the jobs of a batch go on alone. Its attempt must be aborted.
+    /// Lets the jobs of a batch continue alone. Its attempt must be aborted.
     func dissolve(_ batch: Job) {
         // Batches that fail cost a tenth of the time at most.
         let wasted = min(environment.now - batch.startedAt, environment.batchTimeout)

@@ -9,7 +9,7 @@ extension Coordinator {
         "CLUSTERDOWN No leader answered in time, the command was not executed"
     public static let uncertainError =
         "UNCERTAIN No leader answered in time, the command may have been executed"
-    /// For one that got all its replies in time. Trying again would not help, so it is no CLUSTERDOWN.
+    /// For one that got all its replies in time. Trying again would not help, so it is not a CLUSTERDOWN.
     private static let tooSlowError =
         "ERR The transaction or script has too many steps over several groups for request-timeout, and was not executed. Give its keys a common hash tag"
     private static let manyRounds = 100

@@ -82,7 +82,7 @@ extension Coordinator {
         }
     }
 
-    /// Goes on with a plan, preparing one round after the other.
+    /// Continues with a plan, preparing one round after the other.
     func follow(_ plan: Plan, _ job: Job, _ attempt: Attempt) {
         let plan = plan.skippingEmptyRounds()
         if let lines = attempt.scripts?.takeLines(), !lines.isEmpty {

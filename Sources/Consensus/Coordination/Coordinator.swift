@@ -103,7 +103,7 @@ public final class Coordinator {
         public internal(set) var batched = 0
         /// The parts of pipelines that were tried as one transaction. They do not count as `commands`.
         public internal(set) var pipelineBatches = 0
-        /// Those that were read without locks, and the attempts at that which met a write.
+        /// The commands that were read without locks, and the lock-free attempts that conflicted with a write.
         public internal(set) var unlocked = 0
         public internal(set) var conflicts = 0
         /// Attempts that met a lock or a group that could not take them.
@@ -242,7 +242,7 @@ public final class Coordinator {
         due.append { round.then(round.replies.compactMap { $0 }) }
     }
 
-    /// Goes on with all that has its replies. Scripts run for one slice.
+    /// Continues with all that has its replies. Scripts run for one slice.
     ///
     /// - Parameter receivers: for PUBLISH in scripts.
     public func proceed(receivers: @escaping ReceiverCount, local: LocalRead) {

@@ -10,7 +10,7 @@ internal import Slots
 /// A client's command or transaction, through all attempts at it.
 final class Job {
     enum Phase {
-        /// An attempt is about to begin, or the job's batch or the job that it rides with makes one.
+        /// An attempt is about to begin, or the job's batch or the job that it is batched with makes one.
         case new
         /// Behind other jobs of this node.
         case queued

@@ -14,7 +14,7 @@ final class ScratchKeyspace {
     private static let spareBytesMax = 1 << 20
 
     var context: CommandContext
-    /// Instructions of Lua that all scripts together may still execute before the node goes on with other work.
+    /// Instructions of Lua that all scripts together may still execute before the node continues with other work.
     var instructions = 0
     private var spareRunners: [ScriptRunner] = []
     private var lentRunners = 0

@@ -85,7 +85,7 @@ public struct Hello: Equatable, Sendable {
     /// Frozen with version 0.1: a change of a format needs a new cluster version. Builds from before have a lower number,
     /// and are refused.
     public static let formatRevision: UInt64 = 11
-    /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
+    /// How precisely this machine's CPU computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
     public static let earlierStartsMax = 64

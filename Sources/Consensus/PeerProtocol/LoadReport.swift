@@ -17,7 +17,7 @@ public struct LoadReport: Equatable, Sendable {
             case splitApart = 2
         }
 
-        /// The longest `keys`, in bytes. More is cut off.
+        /// The longest `keys`, in bytes. Longer text is truncated.
         public static let keysBytesMax = 160
 
         public let kind: Kind
@@ -45,7 +45,7 @@ public struct LoadReport: Equatable, Sendable {
     public let blocks: [GroupLoad]
     /// Their sum, and the group's scripts.
     public let load: GroupLoad
-    /// Those of `blockNumbers` that must stay with the block below them.
+    /// The blocks among `blockNumbers` that must stay in the same group as the block below them.
     public var protected: Set<Int> = []
     public var notice: Notice?
 

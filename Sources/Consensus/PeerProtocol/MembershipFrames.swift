@@ -11,7 +11,7 @@ public enum Expulsion: UInt8, Sendable {
     case rolledBack = 2
 }
 
-/// Body of a `removalNotice` frame: `u8 reason | u64 u64 cluster id`. Ends the link.
+/// Body of a `removalNotice` frame: `u8 reason | u64 u64 cluster id`. Closes the link.
 public struct RemovalNotice: Equatable, Sendable {
     public var reason: Expulsion
     public var cluster0: UInt64

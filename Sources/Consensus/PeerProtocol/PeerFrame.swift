@@ -12,7 +12,7 @@ public import Raft
 ///
 /// All integers are little-endian, counts and sequences LEB128. The first frame in each direction
 /// is `hello`. Any other first frame, an unknown kind, a wrong checksum or a frame beyond 64 KiB
-/// ends the link. Frames are limited to 64 KiB so that a vote never waits behind a large value.
+/// closes the link. Frames are limited to 64 KiB so that a vote never waits behind a large value.
 /// Anything larger travels in pieces, in the class `client`, of which only a window is in flight at
 /// a time.
 ///
@@ -129,7 +129,7 @@ extension PeerFrameKind {
 
 /// Sizes of the peer protocol.
 public enum PeerLimits {
-    /// A whole frame, header included. A larger one ends the link.
+    /// A whole frame, header included. A larger one closes the link.
     public static let frameBytesMax = 64 * 1024
     /// Header: length, checksum, kind.
     public static let headerBytes = 9
@@ -137,8 +137,8 @@ public enum PeerLimits {
     public static let bodyBytesMax = frameBytesMax - headerBytes
     /// Bytes of commands and replies in flight to one peer; more wait in the sender's queue.
     public static let clientWindowBytes = 1 << 20
-    /// The same for pieces of large commands and replies. A small command may have to wait for this
-    /// much.
+    /// Bytes of pieces of large commands and replies in flight to one peer. A small command may have to wait behind
+    /// this much data.
     public static let bulkWindowBytes = 256 * 1024
     /// The longest channel and the longest message of PUBLISH, as long as any argument may be.
     public static let publishedBytesMax = 512 << 20
@@ -186,7 +186,7 @@ public struct FrameWriter: ~Copyable {
     }
 }
 
-/// An error that ends the link, because the peer violates the protocol.
+/// An error that closes the link, because the peer violates the protocol.
 public enum FrameError: Error, Equatable, Sendable {
     case tooLong(Int)
     case tooShort(Int)

@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// Judges from the pongs alone whether a peer's clock runs at the same rate as ours.
+/// Determines from the pongs alone whether a peer's clock runs at the same rate as ours.
 ///
 /// Each pong carries one reading p of the peer's clock. It was taken between our readings s (ping
 /// sent) and r (pong received), so the peer's clock is ahead of ours by an offset in [p - r, p -

@@ -1,7 +1,7 @@
 public import Bytes
 
 /// The members of a group as of one entry of its log, of kind `membership`. They are in force as
-/// soon as that entry is in a log, committed or not, and until it is cut off or replaced (paper,
+/// soon as that entry is in a log, committed or not, and until it is truncated or replaced (paper,
 /// section 6).
 ///
 /// A change of voters goes through these steps, each of which waits for the previous one to commit:

@@ -38,7 +38,7 @@ public enum Limits {
     /// quorum arithmetic walks arrays. A change that would exceed it is refused.
     public static let votersMax = 15
 
-    /// The same for voters and learners together.
+    /// The maximum number of voters and learners of one group together.
     public static let membersMax = 64
 
     /// Records are read back from the log on disk in pieces of at most this many bytes per

@@ -48,7 +48,7 @@ public struct LivenessPong: Equatable, Sendable {
     /// The replying node's follow epoch for the pinging node, at the moment of the promise.
     public var followEpoch: UInt64
     /// When the replying node promised, on its own clock. Compared only with other readings of
-    /// that clock, to judge its rate.
+    /// that clock, to measure its rate.
     public var promisedAt: Instant
     /// The length of the promise, so that the receiver never counts on more than a differently
     /// configured node promised (S4 d).

@@ -78,9 +78,9 @@ internal import Synchronization
 //   first ping to P, which raised the epoch, unless P quoted e after that ping, which L1 excludes.
 // - P restarted between the reply and v. The epoch under the new boot is another one, so the old
 //   process replied to N's ping of s. P was silent for one promise after its start (L5, L7), so at v more
-//   than `promise` had passed since P replied. As in the first case, the lease had ended.
+//   than `promise` had passed since P replied. As in the first case, the lease had expired.
 //
-// So no other leader exists before the lease ends. Everything committed anywhere is in N's log, and
+// So no other leader exists before the lease expires. Everything committed anywhere is in N's log, and
 // N knows that it is committed once an entry of its own term is. Hence a read under the lease needs
 // exactly what a ReadIndex read needs, except the round.
 //

@@ -68,7 +68,7 @@ extension RaftCore {
         replyOwed = true
     }
 
-    /// Verifies the records before anything changes: they must be whole and contiguous, and their
+    /// Verifies the records before anything changes: they must be intact and contiguous, and their
     /// terms possible. Returns the last index, and the first index at which the append contradicts
     /// what is committed here.
     private func validate(

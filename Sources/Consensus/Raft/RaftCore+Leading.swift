@@ -88,7 +88,7 @@ extension RaftCore {
         effects.commitAdvanced = true
     }
 
-    /// Keeps this leader from committing beyond `index`, as if the acknowledgements were late. All else goes on. The
+    /// Keeps this leader from committing beyond `index`, as if the acknowledgements were late. All else continues. The
     /// limit ends with `.max`, or with the leadership.
     public mutating func limitCommit(to index: LogIndex, effects: inout RaftEffects) {
         guard role == .leader else { return }

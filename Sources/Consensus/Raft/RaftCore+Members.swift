@@ -159,7 +159,7 @@ extension RaftCore {
 
     /// A peer says that this replica is not a member as of a committed entry. That is true unless a
     /// later entry in this replica's own log makes it a member; "later" compares term first, then
-    /// index, as between two logs. A replica that may lack such an entry cannot judge; it is silent
+    /// index, as between two logs. A replica that may lack such an entry cannot tell; it is silent
     /// anyway, or follows.
     mutating func receiveNotMember(
         index: LogIndex, indexTerm: Term, now: Instant, effects: inout RaftEffects
@@ -171,7 +171,7 @@ extension RaftCore {
         becomeRemoved(asOf: index, now: now, effects: &effects)
     }
 
-    /// Whether a committed entry, as of which this replica is no member, comes after every entry of its own log that
+    /// Whether a committed entry, as of which this replica is not a member, comes after every entry of its own log that
     /// makes it one.
     public func isNoMember(asOf index: LogIndex, term indexTerm: Term) -> Bool {
         let since = history.newest { $0.contains(configuration.id) }.since

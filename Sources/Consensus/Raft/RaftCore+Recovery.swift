@@ -19,12 +19,12 @@ public import Bytes
 // will be committed with P's help. If P acknowledged e to this leader, e is in the leader's log
 // below the mark of step 2. If P acknowledged e to the leader of an earlier term, e is in this
 // leader's log too: some voter in this leader's majority held e when it voted, either another node
-// than P, or P itself while its log was whole. P cannot have acknowledged e to the leader of a
+// than P, or P itself while its log was intact. P cannot have acknowledged e to the leader of a
 // later term: P's own term would be at least as high, and P follows no leader of a lower term. This
 // last step needs P's hard state. A replica that also lost its term and vote may have helped a
 // later leader, or voted twice in one term, so it cannot be readmitted like this.
 //
-// The host must remember durably, across restarts, that the log is not whole, until `isLogWhole` is
+// The host must remember durably, across restarts, that the log is not intact, until `isLogWhole` is
 // true.
 
 extension RaftCore {

@@ -41,7 +41,7 @@ internal import DequeModule
 ///  R2  `durableIndex <= submittedIndex <= log.lastIndex`. A truncation lowers the first two at
 ///      once and clamps the completions still in progress, so the completion of a replaced entry
 ///      never counts (S6 a, b).
-///  R3  A term has at most one leader. Seeing a second one ends the process (NuRaft 531).
+///  R3  A term has at most one leader. Seeing a second one crashes the process (NuRaft 531).
 ///  R4  A leader commits only entries of its own term by counting replicas (paper, 5.4.2).
 ///  R5  Read rounds increase for the life of this value. A confirmation counts only in the term in
 ///      which the round began (S1).

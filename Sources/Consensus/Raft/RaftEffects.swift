@@ -161,7 +161,7 @@ public struct RaftEffects: Sendable {
     /// Followers that need a snapshot because this leader's log no longer holds what they lack.
     /// Each is named once per need, which ends with `RaftCore.snapshotInstalled`,
     /// `RaftCore.snapshotFailed` or this leadership. If a follower is named again while a transfer
-    /// to it is in progress, that transfer should go on.
+    /// to it is in progress, that transfer should continue.
     public var snapshotsWanted: [NodeID] = []
     /// The role or the term changed, so the reads and proposals of the old leadership are void.
     /// Handle this before anything else in the turn.

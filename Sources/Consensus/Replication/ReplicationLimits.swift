@@ -78,7 +78,7 @@ public enum ReplicationLimits {
     static let preparedBytesMax = 512 << 20
     /// Elements and pieces of 64 bytes in a value that a script's coordinator gets a copy of. It must ask about larger ones.
     static let copiedEffortMax = 64
-    /// The same for a key that the transaction has used many times.
+    /// Replaces `copiedEffortMax` for a key that the transaction has used many times.
     static let largeCopyEffortMax = 64 << 10
     /// Commands that wait for locks in one group, and their bytes. That is two of the deepest pipelines. Beyond it, their
     /// origins send everything again until there is space.

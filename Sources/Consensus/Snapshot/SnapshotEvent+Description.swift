@@ -52,7 +52,7 @@ extension SnapshotCommand: CustomStringConvertible {
         if case .read = self { true } else { false }
     }
 
-    /// The same command with its bytes left out: for a queue that has no space for them.
+    /// Returns this command without its payload, for a queue that has no space for the bytes.
     public func withoutPayload() -> SnapshotCommand {
         let nothing = { SharedBytes(ByteBuffer()) }
         return switch self {

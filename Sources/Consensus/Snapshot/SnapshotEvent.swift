@@ -5,7 +5,7 @@ public enum SnapshotEvent: Sendable {
     /// Number of chunks since `begin` that are written to the file's cache, which frees space for
     /// more.
     case written(SnapshotID, chunks: Int)
-    /// The snapshot is whole and on stable storage, and survives any crash from now on. For own and
+    /// The snapshot is complete and on stable storage, and survives any crash from now on. For own and
     /// for received snapshots; a received one has been verified completely.
     case durable(SnapshotSummary)
     /// The snapshot could not be written or received (a full disk or a disk error), and nothing is

@@ -75,7 +75,7 @@ public struct SnapshotExecutor<Files: SnapshotFiles & ~Copyable>: ~Copyable {
         }
     }
 
-    /// Makes a whole file durable under its name (F1).
+    /// Makes a complete file durable under its name (F1).
     mutating func publish(_ file: SnapshotFileHandle, _ name: String, as id: SnapshotID)
         throws(SnapshotFileError)
     {

@@ -15,7 +15,7 @@ public struct SnapshotFileReader: ~Copyable {
         case needsBytes
         /// The next chunk was appended, verified.
         case chunk
-        /// The file is whole, and so is the stream.
+        /// The file is intact, and so is the stream.
         case end
     }
 

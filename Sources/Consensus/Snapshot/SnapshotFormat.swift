@@ -39,7 +39,7 @@
 // Invariants. The executor of the commands keeps F, the reader keeps C.
 // F1 A file gets a name `*.snap` only after all its bytes were synced, and the directory is synced
 //    before anybody relies on the name. So a crash leaves whole files, and leftovers under other
-//    names, which the next start removes. A `.snap` file that is not whole was damaged later.
+//    names, which the next start removes. A `.snap` file that is not intact was damaged later.
 // F2 A file is never written again once it has that name. The same snapshot may be written again
 //    next to it and replace it with a rename, because its contents are the same.
 // C1 Every byte is covered by a magic number, or by a checksum that the chain ties to everything

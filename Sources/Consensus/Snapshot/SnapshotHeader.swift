@@ -24,7 +24,7 @@ public struct SnapshotHeader: Hashable, Sendable {
     var fileBytes: Int { SnapshotFormat.headerBytes + members.count }
 }
 
-/// The description of a whole snapshot file, from its header and footer.
+/// The description of an intact snapshot file, from its header and footer.
 public struct SnapshotSummary: Hashable, Sendable {
     public var header: SnapshotHeader
     public var chunks: Int

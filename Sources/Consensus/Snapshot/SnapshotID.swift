@@ -9,7 +9,7 @@ public struct SnapshotID: Hashable, Sendable, CustomStringConvertible {
     public var group: GroupID
     /// The last entry that the state includes.
     public var index: LogIndex
-    /// That entry's term.
+    /// The term of the entry at `index`.
     public var term: Term
 
     public init(group: GroupID, index: LogIndex, term: Term) {
@@ -30,7 +30,7 @@ extension SnapshotID: Comparable {
 
 /// The names of files: `g<group>-<index>-<term>.snap`, index and term in 16 hex digits.
 extension SnapshotID {
-    /// The name of a whole snapshot, which is durable before it gets this name.
+    /// The name of a complete snapshot, which is durable before it gets this name.
     public var fileName: String { stem + Self.suffix }
     /// The name while this node writes the file.
     var partName: String { stem + Self.partSuffix }

@@ -42,7 +42,7 @@ public struct RecoveredLog: ~Copyable {
     public private(set) var lacksWritten = false
     /// Damage that does not prevent the use of the log; for the log line.
     public internal(set) var damage: WALError?
-    /// What the host must do before anything is written; nil if the log was whole.
+    /// What the host must do before anything is written; nil if the log was intact.
     public internal(set) var repair: WALRepair?
 
     private var writer: WALWriter?

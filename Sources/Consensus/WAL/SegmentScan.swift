@@ -10,7 +10,7 @@ struct SegmentScan: ~Copyable {
     init(pieceBytes: Int) { self.pieceBytes = pieceBytes }
 
     /// Replays a segment's batches into `state`. If a later segment says that they were durable up
-    /// to `end`, all of them must be whole; otherwise it stops at the first one that is not.
+    /// to `end`, all of them must be intact; otherwise it stops at the first one that is not.
     /// `offset` ends up where the next batch would lie.
     mutating func replay(
         _ segment: SegmentHeader, upTo end: Int?, from source: borrowing some WALSource & ~Copyable,
@@ -33,7 +33,7 @@ struct SegmentScan: ~Copyable {
         }
     }
 
-    /// Returns the header of the expected batch if the batch is whole at `at`; `piece` then holds
+    /// Returns the header of the expected batch if the batch is intact at `at`; `piece` then holds
     /// its bytes.
     private mutating func readBatch(
         _ at: WALPosition, _ segment: SegmentHeader, _ expected: Expected, upTo end: Int?,
@@ -84,7 +84,7 @@ struct SegmentScan: ~Copyable {
         return piece.readable.extracting(from..<from + count)
     }
 
-    /// Judges what lies after the last whole batch of the newest segment (R3). Nil if there are
+    /// Classifies what lies after the last intact batch of the newest segment (R3). Nil if there are
     /// only zeros, or old contents of a reused file.
     func judgeTail(
         of segment: SegmentHeader, at end: Int, size: Int, _ expected: Expected,

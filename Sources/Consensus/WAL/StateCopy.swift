@@ -32,7 +32,7 @@ public struct WALStateCopy: Equatable, Sendable {
     var logIdentity: UInt64
     /// The log was durable up to this batch.
     var batch: UInt64
-    /// Damage after `batch` is being cut off. The peers must supply what the log held there, and
+    /// Damage after `batch` is being truncated. The peers must supply what the log held there, and
     /// this copy, not the log, says what was promised.
     var cutsDamage: Bool
     var checkpoint: Checkpoint

@@ -57,7 +57,7 @@ public struct WALReport: Sendable {
     public fileprivate(set) var refusal: WALError?
     /// The torn tail that a start would drop.
     public fileprivate(set) var tornTail: RecoveredLog.TornTail?
-    /// The number of the last batch up to which the log is whole from its beginning.
+    /// The number of the last batch up to which the log is intact from its beginning.
     public fileprivate(set) var lastBatch: UInt64 = 0
     /// The groups as of `lastBatch`.
     public fileprivate(set) var groups: [Group] = []

@@ -2,7 +2,7 @@ internal import Bytes
 
 /// A map of the contents of a log's segments, for tests that damage specific parts.
 ///
-/// Reads each segment up to its first batch that is not whole, and finds nothing after that. Judges
+/// Reads each segment up to its first batch that is not intact, and finds nothing after that. Classifies
 /// nothing.
 public struct WALLayout: Sendable {
     public enum Part: String, CaseIterable, Sendable {

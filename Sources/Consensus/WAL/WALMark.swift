@@ -34,7 +34,7 @@ public struct WALMark: Hashable, Sendable {
     /// The file of a second mark, for the relaxed appendfsync modes. It names the batch written
     /// last, and is stored in the same way after every write, before that is reported. If a log
     /// ends below this mark although the machine is still up, the disk has failed it: the kernel
-    /// could not write, the process ended because of that, and what it had reported is gone.
+    /// could not write, the process exited because of that, and what it had reported is gone.
     public static let writtenFileName = "wal-written"
     public static let slotBytes = 32
     public static let fileBytes = 2 * slotBytes

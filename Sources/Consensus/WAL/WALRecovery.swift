@@ -142,7 +142,7 @@ struct Expected {
     init(_ header: SegmentHeader) { self.init(number: header.firstBatch, chain: header.chain) }
 }
 
-/// The replay of a chain of segments, starting as far back as the chain is whole.
+/// The replay of a chain of segments, starting as far back as the chain is intact.
 struct LogReplay: ~Copyable {
     fileprivate(set) var state: RecoveredState
     fileprivate(set) var expected: Expected
@@ -211,7 +211,7 @@ struct LogReplay: ~Copyable {
         segments.append(.init(number: header.segment, firstBatch: header.firstBatch, end: end))
     }
 
-    /// Judges what lies after the last batch (R3), and whether everything needed is there (R5).
+    /// Classifies what lies after the last batch (R3), and checks that everything needed is there (R5).
     func judge(
         _ chain: SegmentChain, _ source: borrowing some WALSource & ~Copyable,
         _ snapshots: [WALSnapshot]

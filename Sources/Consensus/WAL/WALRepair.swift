@@ -8,7 +8,7 @@
 /// 1. Put `intent` in its file's place with a rename; half a copy there would destroy what is known
 ///    of the votes. From now on every start knows that entries may be missing, and continues this
 ///    repair however far it got.
-/// 2. Remove the marks stored with the log (`WALMark`): they refer to batches that are cut off.
+/// 2. Remove the marks stored with the log (`WALMark`): they refer to batches that are truncated.
 /// 3. Set the files in `setAside` aside, in this order.
 /// 4. Start. The first batch of the run holds what `intent` knows and the log does not.
 public struct WALRepair: Sendable {
@@ -23,7 +23,7 @@ extension WALRecovery {
     /// Recovers the log for a start, damaged or not. Changes nothing. The result's `repair` says
     /// what the host must do first.
     ///
-    /// Damage to entries that snapshots cover does no harm. Other damage is cut off if peers can
+    /// Damage to entries that snapshots cover does no harm. Other damage is truncated if peers can
     /// replace what was lost.
     ///
     /// - Parameters:

@@ -26,7 +26,7 @@ public struct Denial: Equatable, Sendable {
         self.position = position
     }
 
-    /// The error for a client that is logged in as `user`.
+    /// The error for a client that is authenticated as `user`.
     public func error(for user: Word) -> String {
         (isLate ? "ERR " : "NOPERM ") + reason(for: user)
     }

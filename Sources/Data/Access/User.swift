@@ -177,7 +177,7 @@ public final class User: Sendable {
         }
     }
 
-    /// Like `denial(of:_:)`, for a command that was copied; nil too if it is no command.
+    /// Like `denial(of:_:)`, for a command that was copied; nil too if it is not a command.
     public func denial(of words: [Word]) -> Denial? {
         let packed = PackedRequest(words)
         guard case .found(let spec) = CommandTable.resolve(packed.request) else { return nil }

@@ -86,7 +86,7 @@ public struct AllocationBudget: Sendable {
         self.count = count
     }
 
-    /// The ceilings that let the count grow by so many bytes from now on.
+    /// The ceilings that let the count grow by this many bytes from now on.
     public func ceilings(
         inTerm term: UInt64, soft: Int, hard: Int, overshoot: Int? = nil
     ) -> Ceilings {
@@ -110,7 +110,7 @@ public struct AllocationBudget: Sendable {
     /// The most that a command can allocate now, in bytes.
     public var available: Int { available(sparing: Self.reserveBytes) }
 
-    /// The same for a consumer.
+    /// The most that a stream consumer can allocate now, in bytes. Unlike other commands, it may use the reserve.
     var availableWithReserve: Int { available(sparing: 0) }
 
     private func available(sparing reserve: Int) -> Int {
@@ -150,7 +150,8 @@ extension CommandContext {
         return true
     }
 
-    /// The same for what consuming a stream adds: pending entries and consumers. `maxmemory` does not stop that.
+    /// Charges for the pending entries and the consumer that reading a stream adds, like `mayAllocate`. `maxmemory`
+    /// does not refuse this allocation.
     public mutating func mayAllocateForConsumer(named name: Span<UInt8>, entries: Int) -> Bool {
         guard mode == .apply, allocation.ceilings != nil else { return true }
         // An entry is in the trees by id and by consumer.
@@ -159,8 +160,9 @@ extension CommandContext {
             bytes, upTo: entries > 1000 ? allocation.available : allocation.availableWithReserve)
     }
 
-    /// The same for a hash that gets its first field expiry. It never leaves memory then, and replicas cannot know
-    /// whether one of them has it on disk, so all charge for its size. `maxmemory` does not stop that.
+    /// Charges for a hash that gets its first field expiry, like `mayAllocate`. Such a hash is pinned in memory, and
+    /// replicas cannot know whether one of them has it on disk, so all charge for its full size. `maxmemory` does not
+    /// refuse this allocation.
     ///
     /// - Parameter setsAny: whether the command gives `time` to any field of the hash, in which none expires yet.
     public mutating func mayPin(_ found: Found, until time: Int64?, setsAny: (HashValue) -> Bool)
@@ -188,7 +190,7 @@ extension CommandContext {
         return true
     }
 
-    /// The same for a value that will replace that of a key.
+    /// Charges for a value that will replace a key's current value, like `mayAllocate`.
     ///
     /// - Parameter bytes: evaluated only if needed, because it may walk a collection.
     public mutating func mayStore(
@@ -207,7 +209,7 @@ extension CommandContext {
         return mayAllocate(bytes, replacing: replaced)
     }
 
-    /// The same for a string that will have at least `count` bytes.
+    /// Charges for growing a string to at least `count` bytes, like `mayAllocate`.
     public mutating func mayExtend(_ string: Found, to count: Int) -> Bool {
         guard case .found(let handle) = string else { return mayAllocate(count) }
         return mayAllocate(count - keyspace.string(handle).count)

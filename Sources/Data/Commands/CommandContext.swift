@@ -142,7 +142,8 @@ public struct CommandContext: ~Copyable {
         return false
     }
 
-    /// The same for `bytes` of strings. 64 of them take at most as long as an element.
+    /// Counts `bytes` of strings against the limit on work. Reading 64 bytes takes at most as long as reading one
+    /// element.
     public mutating func mayLookAt(bytes: Int) -> Bool { mayLookAt(bytes / 64 + 1) }
 
     /// The key's handle if the key is alive. Counts as a use of the key; see `peek`.

@@ -110,7 +110,7 @@ public struct CommandSpec: @unchecked Sendable {
     /// The distance between keys.
     public var keyStep: Int { keys.legacyRange.step }
 
-    /// Whether it writes or publishes, so that a script that calls it is no read.
+    /// Whether it writes or publishes, so that a script that calls it is not a read.
     public var hasEffect: Bool {
         if case .node(.publish) = scope { true } else { isWrite }
     }

@@ -11,7 +11,7 @@ public final class CommandTimer {
     /// Further kinds of commands in one turn count only towards `total`.
     private static let kindsMax = 32
 
-    /// For how long one replica applies entries, and all slow commands together run beside etcd tenants, before the loop goes on.
+    /// For how long one replica applies entries, and all slow commands together run beside etcd tenants, before the loop continues.
     public let turnBudget: Interval
     /// Nil unless the cluster has tenant groups.
     public private(set) var share: LoopShare?
@@ -39,7 +39,7 @@ public final class CommandTimer {
         add(charged: time, to: key)
     }
 
-    /// The same for a command whose time was charged to `share` slice by slice.
+    /// Records a command whose time was already charged to `share`, slice by slice.
     public func add(charged time: Interval, to key: CostKey) {
         (total, last) = (total + time, time)
         if let at = turn.firstIndex(where: { $0.key == key }) {

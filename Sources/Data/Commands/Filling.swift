@@ -7,7 +7,7 @@ public enum Filling: Sendable, Equatable {
     case nothing
     /// Nothing, but the command's keys may lose their streams. That ends the waits of their groups.
     case removal
-    /// Up to so many elements of one kind, in the key at a position.
+    /// Up to this many elements of one kind, in the key at a position.
     case elements(Int, key: Int, Awaited)
     /// Any number of elements, in any of the command's keys, and perhaps in another database.
     case anything

@@ -1,7 +1,7 @@
 internal import RESP
 internal import Store
 
-/// Keeps an importer from writing once its import has ended, however long it was paused or cut off.
+/// Keeps an importer from writing once its import has ended, however long it was paused or partitioned.
 ///
 /// Each import has an id, a fencing token. The current one is among the cluster's settings, and only grows: when an import
 /// begins, and when it ends. Each group logs it (`EncodingLimits.importID`). An importer's commands carry their id into the

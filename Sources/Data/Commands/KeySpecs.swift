@@ -118,7 +118,7 @@ public struct KeySpec: Sendable {
             notes: hasNotes ? (reads ? 6 : 5) : 0)
     }
 
-    /// The same keys, with nothing said about their use.
+    /// A copy of this key specification without its flags.
     fileprivate var withoutFlags: KeySpec {
         var copy = self
         copy.flags = []
@@ -211,7 +211,7 @@ public struct KeySpecs: Sendable {
         _ = third?.forEachKey(of: request, from: 0, repeats: true, body)
     }
 
-    /// The same for COMMAND GETKEYS, with the range that each key is in. Returns false if some
+    /// Calls `body` with the position and the specification of every key, for COMMAND GETKEYS. Returns false if some
     /// arguments are inconsistent.
     ///
     /// - Parameter start: the position of the command's name in `request`.

@@ -3,7 +3,7 @@ public import Bytes
 /// Reserves a share of a node's loop for etcd tenants, which must renew their leases however slow the commands of Redis's clients are.
 ///
 /// A command cannot be interrupted. But once slow commands have taken `CommandTimer.turnBudget`, no further one begins in that turn,
-/// nor in the *pause* after it. The pause lasts an eighth of their time, so that tenants' requests can arrive. It then goes on while
+/// nor in the *pause* after it. The pause lasts an eighth of their time, so that tenants' requests can arrive. It then continues while
 /// such requests are in flight, for at most as long as the commands took. A request needs a few turns on several nodes, and
 /// without the pause it would wait for a slow command in each of them.
 ///

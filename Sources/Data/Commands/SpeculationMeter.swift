@@ -71,7 +71,7 @@ extension CommandContext {
         return mayCopy(bytes)
     }
 
-    /// The same for replacing a value of so many logical bytes, which is not freed before the rollback.
+    /// Charges for replacing a value of this many logical bytes, which must be kept in memory until the rollback.
     mutating func mayKeepForRollback(_ bytes: Int, ofKey key: Span<UInt8>) -> Bool {
         guard keyspace.isSpeculating, allocation.available < .max else { return true }
         return mayCopy(

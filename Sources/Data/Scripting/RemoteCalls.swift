@@ -19,7 +19,7 @@ public final class RemoteCalls {
     /// - Parameter isRemote: whether a command cannot be executed on the script's own keyspace.
     public init(_ isRemote: @escaping (Request, CommandSpec) -> Bool) { self.isRemote = isRemote }
 
-    /// The script goes on with this reply when it is resumed.
+    /// The script continues with this reply when it is resumed.
     public func respond(_ reply: [UInt8]) {
         question = nil
         self.reply = reply

@@ -37,7 +37,7 @@ public struct ScriptCall {
 
     public init() {}
 
-    /// The same for a script with these flags.
+    /// Returns this call, adjusted for a script with these flags.
     func allowing(_ flags: ScriptFlags) -> ScriptCall {
         guard flags.contains(.allowOOM) else { return self }
         var copy = self

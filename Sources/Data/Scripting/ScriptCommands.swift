@@ -175,7 +175,7 @@ struct ScriptCommands: ~Copyable {
         if let remote = call.remote, remote.isRemote(request, spec) { return ask(remote, request) }
         guard run(spec, request, seed: seed, &context) == .done else { return .needsLog }
         if reply.isCut {
-            // The script must not go on from a write that it cannot be told about.
+            // The script must not continue from a write that it cannot be told about.
             if spec.isWrite { stopReason = "ERR The reply of a write is too long for a script" }
             return refuse("The reply is too long for a script")
         }

@@ -90,7 +90,8 @@ public struct ScriptMachine: ~Copyable {
         return SHA1(of: script)
     }
 
-    /// The same, but a short script that comes twice in a row is only compared.
+    /// Returns the SHA-1 name of a script. A short script that is sent twice in a row is compared instead of being
+    /// hashed again.
     public mutating func digest(of script: Span<UInt8>) throws(ScriptProblem) -> SHA1 {
         if let lastDigest, ContentOrder.equal(lastScript.readable, script) { return lastDigest }
         let digest = try Self.digest(of: script)
@@ -265,7 +266,7 @@ public struct ScriptMachine: ~Copyable {
         return end(.refused(ScriptProblem(text: text)), keeps: false)
     }
 
-    /// Goes on after the code was compiled or the library loaded.
+    /// Continues after the code was compiled or the library loaded.
     private mutating func advance(_ interpreter: Interpreter, hasSucceeded: Bool) {
         switch phase {
         case .compiling(.script(let digest, let isCalled)):

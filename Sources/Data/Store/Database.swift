@@ -71,7 +71,7 @@ struct Database: ~Copyable {
         HeapBlock.bytes(HashSlot.count * MemoryLayout<Table>.stride)
         + HeapBlock.bytes(blockCount * MemoryLayout<Block>.stride)
 
-    /// The same for this database, which may have no tables yet.
+    /// Heap bytes of this database's array of tables and block counts; 0 if it has no tables yet.
     var tablesBytes: Int { unsafe tables == nil ? 0 : Self.tablesBytes }
 
     private mutating func makeTables() -> UnsafeMutablePointer<Table> {
@@ -98,7 +98,8 @@ struct Database: ~Copyable {
         unsafe blocks[slot / Self.slotsPerBlock].bytes += bytes
     }
 
-    /// The same for what they have in the cold tier, and for the part of their size that is decoded copies of it.
+    /// Adds a change in the bytes that a slot's keys have in the cold tier, and in the bytes of their decoded copies in
+    /// memory.
     mutating func charge(cold bytes: Int, cached: Int, slot: Int) {
         guard let blocks = unsafe blocks else { invariantFailed("keys without tables") }
         coldBytes += bytes

@@ -41,7 +41,7 @@ struct SharedSlice {
         range = 0..<owner.count
     }
 
-    /// The same slice for an image, without the charge.
+    /// Returns this slice without its memory charge, for use in an image.
     func uncharged() -> SharedSlice {
         invariant(
             !isEditable, "an image shares a string that a speculative execution changes in place")

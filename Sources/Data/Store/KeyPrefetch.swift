@@ -70,7 +70,7 @@ extension Keyspace {
         core.state.expected.add(key, at: site)
     }
 
-    /// Loads the keys announced since the last call into the processor's caches.
+    /// Loads the keys announced since the last call into the CPU's caches.
     public func prefetchExpected() { core.state.expected.prefetch(from: core.state.databases) }
 }
 

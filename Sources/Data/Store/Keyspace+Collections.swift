@@ -9,7 +9,8 @@ extension Keyspace {
         HashValue(place(handle, .hash), order: order, now: expiryTime)
     }
 
-    /// The same with the fields that had not expired at an earlier log time, and are still there.
+    /// The hash as of an earlier log time: it includes fields that have expired since, unless they were already
+    /// removed.
     public func hash(_ handle: KeyHandle, at time: Int64) -> HashValue {
         HashValue(place(handle, .hash), order: order, now: time)
     }

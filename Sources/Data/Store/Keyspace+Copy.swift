@@ -42,7 +42,7 @@ extension Keyspace {
     }
 }
 
-// The same for collections that have no key yet.
+// The logical size of a collection that is not stored under a key yet.
 extension CollectionHandle { public var logicalBytes: Int { item.logicalBytes } }
 
 extension Item {

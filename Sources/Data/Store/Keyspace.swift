@@ -268,7 +268,7 @@ public struct Keyspace: ~Copyable {
         return item.heapBytes + (item.isResident ? 0 : item.coldBytes)
     }
 
-    /// The same by name, and 0 for a missing key. This does not count as an access.
+    /// Bytes of the named key and its value, or 0 if the key is missing. This does not count as an access.
     public func bytes(ofKey key: Span<UInt8>, in database: Int) -> Int {
         let site = computeSite(of: key, in: database)
         return core.state.databases[database].find(key, slot: site.slot, hash: site.hash).map {

@@ -25,8 +25,9 @@ struct KeyspaceState: ~Copyable {
     var usageRandom = SeededGenerator(seed: 0)
     /// For each block of slots, how often a key was looked up or set.
     var accesses = InlineArray<128, UInt32>(repeating: 0)
-    /// The same for follower reads that the leader has not been told of, and whether one is being executed.
+    /// For each block of slots, the accesses by follower reads that have not been reported to the leader yet.
     var followerAccesses = InlineArray<128, UInt32>(repeating: 0)
+    /// Whether a follower read is being executed.
     var isFollowerRead = false
     var extensions = Extensions()
     var tiering = TieringState()

@@ -328,7 +328,8 @@ struct Table: ~Copyable {
     @discardableResult
     func visit(_ body: (Item) -> Bool) -> Bool { visit(segment: 0, entry: 0, body) }
 
-    /// The same, starting at the first item whose hash is not below `start`.
+    /// Calls `body` with the items in content order until it returns false, starting at the first item whose hash is
+    /// not below `start`. Returns whether the end was reached.
     @discardableResult
     func visit(from start: UInt64, _ order: some KeyOrder, _ body: (Item) -> Bool) -> Bool {
         guard let segment = segment(for: start) else { return true }

@@ -92,7 +92,7 @@ public final class ColdTier {
     /// Bytes released since space was last reclaimed.
     private var releasedBytes = 0
 
-    /// - Parameter abort: ends the process when a blocking load fails. The command cannot be completed or undone then.
+    /// - Parameter abort: crashes the process when a blocking load fails. The command cannot be completed or undone then.
     public init(
         _ store: any ValueStore, limits: Limits = Limits(), abort: @escaping (String) -> Never
     ) {

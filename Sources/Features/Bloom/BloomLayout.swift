@@ -64,7 +64,7 @@ public struct BloomLayout: Equatable, Sendable {
     /// How many more items fit without another layer.
     public var freeCapacity: Int { max(0, last.capacity - last.itemCount) }
 
-    /// The layout after so many new items, or after as many as fit.
+    /// The layout after this many new items, or after as many as fit.
     public func adding(_ count: Int) -> BloomLayout {
         var layout = self
         var left = count

@@ -71,7 +71,8 @@ extension [SetOperand] {
         join(start: { $0 }, step: { score, _, other in other == nil ? score : nil }, body)
     }
 
-    /// The same for the members that are in all inputs. Their scores are folded from the first input to the last.
+    /// Calls `body` with the members that are in all inputs, until it returns false. Their scores are folded from the
+    /// first input to the last.
     ///
     /// - Parameters:
     ///   - start: gets the score in the first input.

@@ -3,7 +3,7 @@ internal import RPC
 internal import Skein
 internal import SwiftProtobuf
 
-/// A call whose caller is logged in. Each continuation runs only while the call lasts, and ends the call by throwing.
+/// A call whose caller is authenticated. Each continuation runs only while the call lasts, and ends the call by throwing.
 struct Context {
     /// The fields include the revision and the term.
     typealias Continuation = (ResponseHeader, Fields) throws -> Void

@@ -26,7 +26,7 @@ final class FrontEnd {
     private var heartbeats: NodeConnection?
     private var tenants: [String: Tenant] = [:]
     private var listeners: [Port: Listener] = [:]
-    /// Those that could not be bound at the last attempt.
+    /// The ports that could not be bound at the last attempt.
     private var failedPorts: Set<Port> = []
     private var memberRefreshes: NodeConnection?
     private var memberRefreshAt = NIODeadline.distantPast

@@ -22,7 +22,7 @@ enum Limits {
 
     /// A further login replaces the tenant's session that has been idle longest, or else is refused.
     static let sessionsMax = 2000
-    /// Logins that the node has not yet decided, from one address and from all. Further ones are refused.
+    /// Pending authentication attempts, from one address and from all. Further ones are refused.
     static let loginsPerAddressMax = 256
     static let loginsMax = 1024
     /// The node takes a few more, beside `maxclients`. Beyond it, calls that need another one fail.

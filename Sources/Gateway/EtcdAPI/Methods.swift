@@ -74,7 +74,7 @@ struct Method {
                 by: Elections.observe),
             single("v3electionpb.Election/Resign", "election/resign", by: Elections.resign),
 
-            // Patroni lists the members before it logs in.
+            // Patroni lists the members before it authenticates.
             open("etcdserverpb.Cluster/MemberList", "cluster/member/list", by: MemberList.serve),
             open(
                 "etcdserverpb.Auth/Authenticate", "auth/authenticate",
@@ -122,7 +122,7 @@ struct Method {
         Method(name: name, jsonPaths: [path], kind: .duplex, handler: .loggedIn(start))
     }
 
-    /// Has one request, and needs no login.
+    /// Has one request, and needs no authentication.
     private static func open<Request: Message>(
         _ name: String, _ paths: String..., isStreaming: Bool = false,
         by handle: @escaping (Request, Call, Tenant) throws -> Void

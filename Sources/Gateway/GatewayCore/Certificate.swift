@@ -102,7 +102,7 @@ public struct Certificate: Sendable {
     /// For connections to the gateway's own node.
     public var client: SkeinClient.TLS { SkeinClient.TLS { [files] in files.value.client } }
 
-    /// The same, for the next connection that does not use the client library.
+    /// The TLS context for the next connection to the gateway's node that does not use the client library.
     public var clientContext: NIOSSLContext { files.value.client }
 
     /// For the next HTTPS connection.

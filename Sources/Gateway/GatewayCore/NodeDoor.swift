@@ -1,6 +1,6 @@
 public import Skein
 
-/// Whom the node serves without a login. It is asked at most once a second, for all callers.
+/// Whom the node serves without authentication. The node is asked at most once a second, for all callers.
 public actor NodeDoor {
     public enum State: Sendable { case needsLogin, protected, open }
 

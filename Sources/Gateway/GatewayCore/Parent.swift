@@ -10,7 +10,7 @@ public enum Parent {
         getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    /// Ends the process like SIGTERM once standard input is closed.
+    /// Terminates the process like SIGTERM once standard input is closed.
     public static func watchInput() {
         Thread.detachNewThread {
             while !FileHandle.standardInput.availableData.isEmpty {}

@@ -58,7 +58,7 @@ public final class Call {
         reader = MessageReader(isGRPC: head.isGRPC)
     }
 
-    /// Lifts the limits of callers without a login.
+    /// Lifts the limits of unauthenticated callers.
     public func trust() {
         isTrusted = true
         peer.isTrusted = true
@@ -229,7 +229,7 @@ public final class Call {
 
     // MARK: For the carrier
 
-    /// Lets the handlers go on, and returns the chunks to write. Nil if the response is over.
+    /// Lets the handlers continue, and returns the chunks to write. Nil if the response is over.
     func takeOutput() -> [ByteBuffer]? {
         guard carrier != nil, !hasSentEnd else { return nil }
         if wasBlocked, unsentBytes <= budget.unsentBytesMax / 2 {

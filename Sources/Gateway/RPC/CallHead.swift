@@ -7,7 +7,7 @@ public struct CallHead {
     /// Otherwise messages are JSON.
     public internal(set) var isGRPC = false
     public private(set) var token: [UInt8]?
-    /// etcd's clients ask with this to fail rather than wait on a node that is cut off.
+    /// etcd's clients ask with this to fail rather than wait on a node that is partitioned.
     public private(set) var requiresLeader = false
     /// Browsers name the page's origin in every POST.
     public private(set) var hasOrigin = false
@@ -61,7 +61,7 @@ public final class Peer {
     /// Whether it has presented a certificate, which the handshake has verified.
     public internal(set) var hasCertificate = false
     public internal(set) var commonName: [UInt8]?
-    /// Whether one of its calls had a login.
+    /// Whether one of its calls was authenticated.
     var isTrusted = false
 
     init(address: IPAddress) { self.address = address }

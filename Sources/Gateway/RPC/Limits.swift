@@ -1,14 +1,14 @@
 internal import NIOCore
 
 enum Limits {
-    /// Of all ports together. A further one replaces its port's oldest that has had no login, or else is closed.
+    /// Of all ports together. A new connection replaces its port's oldest unauthenticated one, or else is closed.
     static let connectionsMax = 10_000
     /// A connection must have shown its protocol by then.
     static let handshakeTimeout = TimeAmount.seconds(10)
     /// The calls on one HTTP/2 connection. Clients hold further ones back.
     static let streamsMax = 8192
-    /// The same until one of its calls is authenticated. A connection that opens twice as many is closed: refusing each stream
-    /// would cost as much as serving it.
+    /// The calls on an HTTP/2 connection that has no authenticated call yet. A connection that opens twice as many is
+    /// closed, because refusing each stream would cost as much as serving it.
     static let untrustedStreamsMax = 128
     /// Such a connection is also closed after this many frames that belong to no response, such as resets and pings
     /// (CVE-2023-44487). Each call of `Server.expire` forgives a few.
@@ -17,7 +17,7 @@ enum Limits {
     /// A setting may change the window of every stream. A connection is closed if its settings times its streams exceed this
     /// between two calls of `Server.expire`.
     static let settingsWorkMax = 16 * streamsMax
-    /// Calls without a login. A further one ends the oldest.
+    /// Unauthenticated calls. Beyond this limit, a new one cancels the oldest.
     static let untrustedCallsMax = 4096
 
     static let headBytesMax = 16 << 10

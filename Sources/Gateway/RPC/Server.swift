@@ -59,7 +59,7 @@ public final class Listener {
     let budget: Budget
     fileprivate let connections: SharedLimit.Share
     private let untrustedShare: SharedLimit.Share
-    /// Oldest first. Some may have ended or logged in since.
+    /// Oldest first. Some may have ended or authenticated since.
     private var untrustedCalls = CircularBuffer<Call>() {
         didSet { untrustedShare.used = untrustedCalls.count }
     }

@@ -25,7 +25,7 @@ public enum SystemClock {
     }
 }
 
-/// Processor time used by the calling thread.
+/// CPU time used by the calling thread.
 public func threadTime() -> Interval {
     Interval(nanoseconds: nanoseconds(of: CLOCK_THREAD_CPUTIME_ID))
 }

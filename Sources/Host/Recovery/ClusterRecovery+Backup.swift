@@ -65,7 +65,7 @@ extension ClusterRecovery {
         return header
     }
 
-    /// The same for a snapshot that is rewritten.
+    /// The header of a snapshot that is rewritten for the new cluster.
     public func header(of id: SnapshotID) -> SnapshotHeader {
         SnapshotHeader(
             id: id, clusterHigh: plan.map.clusterID.high, clusterLow: plan.map.clusterID.low)

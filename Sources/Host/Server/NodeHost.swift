@@ -213,7 +213,7 @@ public final class NodeHost {
         }
     }
 
-    /// SIGTERM and SIGINT shut the node down cleanly (a second signal ends the process at once);
+    /// SIGTERM and SIGINT shut the node down cleanly (a second signal terminates the process at once);
     /// SIGHUP reopens the log files.
     public func watchSignals() throws(UVError) {
         for number in [SIGTERM, SIGINT] {
@@ -373,7 +373,7 @@ public final class NodeHost {
         }
     }
 
-    /// Logs when the reserve is gone and when it is whole again, but not while it is being
+    /// Logs when the reserve is gone and when it is restored, but not while it is being
     /// restored.
     private func tellReserve(isWhole: Bool) {
         if isWhole, secondsWithoutReserve > 1 {

@@ -12,7 +12,7 @@ enum ServerLimits {
     static let readBytesPerTurn = 256 * 1024
     /// Time for a closed session's client to take its queued output; then the connection is cut.
     static let lingerTime = Interval.seconds(10)
-    /// The same when the node stops.
+    /// Replaces `lingerTime` while the node is shutting down.
     static let exitLingerTime = Interval.seconds(1)
     /// Connections at the cluster port without a greeting; beyond this the oldest is closed. A peer
     /// needs two.
@@ -44,7 +44,8 @@ enum ServerLimits {
 
     /// Time limit for an attempt to connect to a peer.
     static let connectTime = Interval.seconds(2)
-    /// The same if another member can be asked to relay the connection. A lost SYN is repeated after a second.
+    /// Time limit for an attempt to connect if another member can relay the connection. A lost SYN is repeated after a
+    /// second.
     static let connectTimeWithRelay = Interval.milliseconds(1200)
     /// The first attempt to reconnect to a distant peer may take a round trip and this long. Then a relay is asked.
     static let directConnectMargin = Interval.milliseconds(30)
@@ -71,14 +72,14 @@ enum ServerLimits {
     static let partingTime = Interval.milliseconds(300)
     /// A gateway that ran for longer than this is started again at once.
     static let gatewayProbationTime = Interval.seconds(10)
-    /// The time between two starts of a gateway that ends soon: at first a tenth of a second, then
+    /// The time between two starts of a gateway that keeps exiting: at first a tenth of a second, then
     /// twice the time before, at most five seconds.
     static func longerGatewayPause(after pause: Interval) -> Interval {
         min(max(.milliseconds(100), pause + pause), .seconds(5))
     }
     /// Descriptors reserved for other uses than clients, as in Redis.
     static let reservedDescriptors = 32
-    /// Size of the disk reserve in log segments: one for the log to go on, and two for a snapshot
+    /// Size of the disk reserve in log segments: one for the log to continue, and two for a snapshot
     /// that lets more of the log go. That is 192 MiB with the default `wal-max-size`. A snapshot
     /// that needs more fails on a full disk and is retried.
     static let reserveSegments = 3

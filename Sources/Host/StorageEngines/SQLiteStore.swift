@@ -202,7 +202,7 @@ public final class SQLiteStore: ValueStore {
         }
     }
 
-    /// In steps, so that puts go on in between and the log stays short.
+    /// In steps, so that puts continue in between and the log stays short.
     public func reclaimSpace() throws(ValueStoreError) {
         var hasShrunk = true
         while hasShrunk {

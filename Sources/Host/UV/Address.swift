@@ -53,7 +53,7 @@ public struct Address: Equatable, Sendable, CustomStringConvertible {
         self.storage = withUnsafeBytes(of: storage) { Array($0.bindMemory(to: UInt64.self)) }
     }
 
-    /// The same address with another port.
+    /// Returns this address with a different port.
     public func with(port: UInt16) -> Address {
         guard let address = try? Address(host: host, port: port) else {
             invariantFailed("an address that cannot read its own text \(host)")

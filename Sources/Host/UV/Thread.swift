@@ -60,5 +60,5 @@ private func nameCurrentThread(_ name: String) {
     close(descriptor)
 }
 
-/// The number of processors that this process may run on.
+/// The number of CPUs that this process may run on.
 public func availableProcessors() -> Int { Int(uv_available_parallelism()) }

@@ -5,8 +5,8 @@ public import PubSub
 internal import RDB
 public import Routing
 
-/// Those on this node who must learn which keys have changed: tracking clients, blocked watchers and replicas of Redis.
-/// They share one `ChangeFollower`, which runs only while there are any.
+/// The consumers on this node that must learn which keys have changed: tracking clients, blocked watchers and Redis
+/// replicas. They share one `ChangeFollower`, which runs only while there are any.
 public struct ChangeConsumers {
     public var tracker: Tracker
     public var watchers = BlockedWatchers()

@@ -36,7 +36,7 @@ struct ChangeFollower {
 
     private static let localInterval = Interval.milliseconds(200)
     private static let remoteInterval = Interval.milliseconds(20)
-    /// How long it goes on without a consumer, so that short connections do not restart it each time.
+    /// How long it continues without a consumer, so that short connections do not restart it each time.
     private static let lingerTime = Interval.seconds(2)
 
     private var cursors: [GroupID: Cursor] = [:]

@@ -11,7 +11,7 @@ internal import Settings
 public protocol CommandTask {
     /// - Parameter replies: those to the previous step, in order. None is an error: an error ends the task.
     mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep
-    /// The previous step has met a split or a merge. Returns whether the task can go on without its replies; by default not.
+    /// The previous step has met a split or a merge. Returns whether the task can continue without its replies; by default not.
     mutating func discardStep() -> Bool
     /// The last step, after a group has replied with an error. By default that error is the reply.
     func finish(after error: String) -> TaskStep
@@ -32,7 +32,7 @@ extension CommandTask {
 public enum TaskStep {
     /// Commands for groups, all at once.
     case ask([GroupCall])
-    /// The same. The wakeup notices every change that the replies may lack.
+    /// Like `ask`, with a wakeup that is raised by every change that the replies may have missed.
     case poll([GroupCall], WatchWakeup)
     /// The result is one bulk string.
     case host(HostRequest)
@@ -82,7 +82,7 @@ public final class TaskRun {
     private var movedSince: Instant?
     public let startedAt: Instant
 
-    /// Those of its writes.
+    /// The flags with which the task's writes are logged.
     private let flags: LoggedCommand.Flags
 
     public var heldBytes: Int { task.heldBytes }
@@ -140,7 +140,7 @@ public final class TaskRun {
         return step
     }
 
-    /// Whether a step is discarded, to be taken anew at the next call. That goes on for `request-timeout` at most.
+    /// Whether a step is discarded, to be taken anew at the next call. That continues for `request-timeout` at most.
     private func awaitsNewerMap(after replies: [ParsedReply], _ context: borrowing NodeContext)
         -> Bool
     {

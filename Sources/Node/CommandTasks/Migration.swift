@@ -9,7 +9,7 @@ internal import Slots
 
 /// `MIGRATE host port key|"" db timeout [COPY] [REPLACE] [AUTH password | AUTH2 user password] [KEYS key ...]`
 ///
-/// Redis blocks all clients while it sends the keys. Here they go on, so a key is deleted only if it still has the value that
+/// Redis blocks all clients while it sends the keys. Here they continue, so a key is deleted only if it still has the value that
 /// was sent. Otherwise it is sent again, or deleted at the target if it is gone.
 public struct Migration: CommandTask {
     private struct Key {

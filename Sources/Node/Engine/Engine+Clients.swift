@@ -30,7 +30,7 @@ extension Engine {
     /// When it has last sent a command; nil if it is not connected.
     public var frontEndHeardAt: Instant? { clients.frontEndHeardAt }
 
-    /// Whether clients need no login, so that `protected-mode` applies.
+    /// Whether clients need not authenticate, so that `protected-mode` applies.
     public var admitsAnonymous: Bool { context.access.users.anonymous != nil }
 
     /// The verified certificate of a new connection names this user.

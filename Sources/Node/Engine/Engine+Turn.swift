@@ -391,7 +391,7 @@ extension Engine {
                 membership.leadersDeadline(groups.replicas, peers, context), isStored: true)
             deadlines.add(peers.nextDeadline(context), isStored: true)
             deadlines.add(cuts.nextDeadline(now: context.now.boot), isStored: true)
-            // Turns go on while the host's sockets linger.
+            // Turns continue while the host's sockets linger.
             if outbox.exit == nil { deadlines.add(self.shutdown.deadline ?? .distantFuture) }
         }
         nextDeadline = deadlines.earliest

@@ -22,7 +22,7 @@ public struct Identity {
     public let process: UInt64
     /// The processes of earlier starts, newest first, as far as the log records them.
     let earlierProcesses: [UInt64]
-    /// The processor's floating-point format. Tests override it to simulate another architecture.
+    /// The CPU's floating-point format. Tests override it to simulate another architecture.
     var floatBits = Hello.floatBits
     /// The logged commands that this node's replicas do not execute, ascending.
     var skipList: [CommandPosition]

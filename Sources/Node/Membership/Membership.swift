@@ -40,7 +40,7 @@ public struct Membership: ~Copyable {
         case resumeVoting(isCaughtUp: Bool)
         /// Cluster-wide directives or users have changed.
         case settingsChanged
-        /// A peer has confirmed a version of the settings, or this node's have become current: commands that wait for that can go on.
+        /// A peer has confirmed a version of the settings, or this node's have become current: commands that wait for that can continue.
         case settingsConfirmed
     }
 
@@ -235,7 +235,7 @@ public struct Membership: ~Copyable {
         if !context.isShuttingDown { pendingJoins.dial(into: &outbox, now: context.now.boot) }
     }
 
-    /// The last record before the process ends. If the log may lack entries, this is the boot record again, because a
+    /// The last record before the process exits. If the log may lack entries, this is the boot record again, because a
     /// clean-stop record would hide the gap.
     public func stopRecord(_ context: borrowing NodeContext) -> NodeRecord {
         logTrust.mayLackEntries ? bootRecord(context) : identity.stopRecord

@@ -171,7 +171,7 @@ extension Engine {
         "UNCERTAIN No leader confirmed the change, it may still take effect"
 
     /// The map, once it has every change that was committed before the session's command began; nil until then. This is a
-    /// linearizable read of the system group. Without it, a node that is cut off would find nothing to do, and reply OK.
+    /// linearizable read of the system group. Without it, a node that is partitioned would find nothing to do, and reply OK.
     mutating func currentMap(_ index: Int) -> ClusterMap? {
         let began = clients.sessions[index].pipeline.blockedSince ?? context.now.boot
         let isCurrent = groups.replicas[.system].isFresh(

@@ -62,7 +62,7 @@ extension Engine {
         "SLEEP <seconds>", "    Block this node.",
     ]
 
-    /// SAVE: writes snapshots of this node's groups, and replies when they are on disk. Other clients go on meanwhile.
+    /// SAVE: writes snapshots of this node's groups, and replies when they are on disk. Other clients continue meanwhile.
     mutating func save(_ index: Int) -> NodeCommandStep? {
         _ = clients.takeRefusal(index)
         if clients.markBegun(index) { groups.snapshots.wantAll() }

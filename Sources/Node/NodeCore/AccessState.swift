@@ -26,7 +26,7 @@ public struct HostSecrets: Sendable {
     public static let joinUser = "skein join"
     /// The user of the archiver that this node has started.
     public static let archiverUser = "skein archiver"
-    /// The same for a standby's follower.
+    /// The user of the standby follower that this node has started.
     public static let followerUser = "skein follower"
     /// The user of the Kubernetes operator, which no change of the cluster's users must lock out.
     public static let operatorUser = "skein operator"
@@ -39,13 +39,13 @@ public struct HostSecrets: Sendable {
     public var operatorTokens: [String] = []
     /// The public names of the cluster secrets. The first is the one in use.
     public var fingerprints: [String] = []
-    /// The same for the keys with which this node would open an archive.
+    /// The fingerprints of the keys with which this node would open an archive.
     public var archiveFingerprints: [String] = []
     /// With this secret the node's front ends act for their callers (`SKEIN.PROXY`). If it is empty, none can.
     public var gatewayToken = ""
     /// The password of `archiverUser`; if it is empty, there is none.
     public var archiverToken = ""
-    /// The same for `followerUser`.
+    /// The password of `followerUser`; empty if there is none.
     public var followerToken = ""
 
     public init() {}

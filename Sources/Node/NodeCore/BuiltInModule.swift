@@ -4,7 +4,7 @@ public import RESP
 /// A module of Redis 8 whose type is built into Skein. Client libraries look for its name before they use its commands.
 public struct BuiltInModule: Sendable {
     public let name: String
-    /// That of its commands.
+    /// The ACL category of the module's commands.
     public let category: CommandCategories
 
     public static let all = CommandTable.features.compactMap { $0.module.map(Self.init) }

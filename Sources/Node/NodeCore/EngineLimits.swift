@@ -79,10 +79,10 @@ public enum EngineLimits {
     public static let frontEndConnectionsMax = 5100
     /// A reply of a tenant group may always have this many bytes: the largest pair that an import may bring, twice.
     public static let tenantReplyBytes = 33 << 20
-    /// The input of a client that has not logged in, beyond which its socket is not read while it waits. Its unsent
+    /// The input of a client that has not authenticated, beyond which its socket is not read while it waits. Its unsent
     /// output, beyond which it is closed.
     public static let unauthenticatedBytesMax = 16 << 10
-    /// What all such clients hold together. Beyond it, one that holds more than a login needs is closed.
+    /// What all such clients hold together. Beyond it, one that holds more than authentication needs is closed.
     public static let unauthenticatedTotalBytesMax = 8 << 20
     public static let loginBytes = 1 << 10
     /// The longest ACL SETUSER. The audit log records it whole, so that padding cannot hide a rule.

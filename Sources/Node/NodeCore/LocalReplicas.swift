@@ -58,7 +58,7 @@ extension LocalReplicas {
         return voters + readers.map { NodeID($0) }.filter { !voters.contains($0) }
     }
 
-    /// Whether this node has a replica of the group that is no witness.
+    /// Whether this node has a replica of the group that is not a witness.
     public func hasKeys(of group: GroupID) -> Bool { contains(group) && !self[group].isWitness }
 
     /// Whether this node's replica can serve the group's reads as a follower.

@@ -294,7 +294,8 @@ public struct NodeContext: ~Copyable {
         return hard > 0 ? min(clientMemory.replyLimit, hard) : clientMemory.replyLimit
     }
 
-    /// The same for a group. The replies of a tenant group must fit however much memory other clients hold.
+    /// The size limit of the next reply from a group, in bytes. The replies of a tenant group must fit however much
+    /// memory other clients hold.
     public func replyLimit(in group: GroupID) -> Int {
         cluster.holdsTenants(group) ? max(replyLimit, EngineLimits.tenantReplyBytes) : replyLimit
     }

@@ -12,7 +12,7 @@ public struct BorderBackoff {
     private static let memory = Interval.seconds(3600)
 
     private var teams: [Copysets.Team] = []
-    /// Those of the last tiling that was reached.
+    /// The borders of the last tiling that was reached.
     private var borders: [HashSlot]?
     private var shiftedAt: Instant?
     private var delay = Interval.seconds(0)

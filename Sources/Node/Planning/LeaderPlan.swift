@@ -61,7 +61,7 @@ public struct LeaderPlan {
         }
     }
 
-    /// Those of the voters that may be given a leadership.
+    /// The voters that are eligible to become the leader.
     private func eligible(_ voters: [UInt16]) -> [UInt16] {
         let healthy = voters.filter { conditions.priorities[$0] != nil && !drained.contains($0) }
         let best = healthy.compactMap { ranks[$0] }.min()

@@ -346,7 +346,7 @@ public struct PlacementPlanner {
         return bytes == 0 || group.slots.holdsTenants ? 0 : bytes + GroupLoad.tableBytes
     }
 
-    /// How much of its limit a node would use with so many more bytes, in thousandths; 0 if it has no limit, or no keys.
+    /// How much of its limit a node would use with this many more bytes, in thousandths; 0 if it has no limit, or no keys.
     func fill(of node: UInt16, adding size: Int = 0) -> Int {
         guard let limit = conditions.memoryLimits[node], !rules.isWitness(node) else { return 0 }
         return (bytesHeld[node, default: 0] + size) / max(1, limit / 1000)

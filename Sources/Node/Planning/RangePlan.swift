@@ -30,7 +30,7 @@ public struct RangePlan: Sendable {
     private var refusedCuts: [UInt32: HashSlot] = [:]
 
     private let map: ClusterMap
-    /// Those under one policy. Their slots may have gaps.
+    /// The groups that share this plan's policy. Their slot ranges may have gaps.
     private let groups: [ClusterMap.Group]
     /// The nodes that may vote in them.
     private let holders: [ClusterMap.Member]

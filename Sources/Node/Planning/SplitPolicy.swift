@@ -39,7 +39,7 @@ public struct SplitPolicy: Sendable {
     /// - Parameters:
     ///   - blocks: the metrics of each block of `slots`.
     ///   - total: those of all groups together; nil if some are unknown.
-    ///   - parts: no group shall have more than one of so many equal parts of `total`.
+    ///   - parts: no group shall have more than one of this many equal parts of `total`.
     ///   - protected: blocks that must stay with the block below them.
     private func split(
         _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, parts: Int,

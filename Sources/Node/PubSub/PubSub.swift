@@ -19,7 +19,7 @@ public struct PubSub {
     private var tables: [TopicTable]
     /// This node's subscriptions that keyspace events may match.
     private(set) var eventListeners = 0
-    /// The same count for each other node that has any.
+    /// For each other node that has any, the number of its subscriptions that keyspace events may match.
     private var eventListenersElsewhere: [NodeID: Int] = [:]
     /// Clients whose change the other nodes have not confirmed yet, oldest first.
     private(set) var unconfirmed = Deque<Unconfirmed>()

@@ -42,7 +42,7 @@ public struct GroupRequests {
         return end(number, (try? parser.next()) ?? .error("TRYAGAIN The reply is lost"))
     }
 
-    /// The same, with a reply that is parsed already.
+    /// Completes a request with a reply that is already parsed. Returns the session to wake.
     public mutating func end(_ number: UInt32, _ reply: ParsedReply) -> SessionID? {
         let request = pending.removeValue(forKey: number)
         request?.reply = reply

@@ -133,7 +133,7 @@ extension Clients {
         }
     }
 
-    /// The same for EXEC and for cross-group commands, whose arguments are in no queue.
+    /// Offers an EXEC or a cross-group command to the command log. The arguments of these commands are in no queue.
     private mutating func offerToCommandLog(
         _ item: CommandQueue.Item, _ index: Int, replyBytes: Int, _ context: inout NodeContext
     ) {

@@ -33,7 +33,7 @@ extension Snapshotter {
             wal.heldBytes > context.walBytesMax / 4 * 3
             && wal.oldestHolder == group
             && replicas[group].state.applied == newest.index
-        // The same applies when the disk is nearly full.
+        // The log is also truncated to the newest snapshot when the disk is nearly full.
         let isTight = context.capacity.onDisk != .ample
         // The older snapshot must not take the space that the next one needs.
         let host = context.diagnostics.host

@@ -76,7 +76,7 @@ extension Snapshotter {
     /// `Applier.slowTime` of all groups together, from which on a snapshot is due.
     static let slowTimeMax = Interval.seconds(20)
     private static let retryTime = Interval.seconds(30)
-    /// The same for the first snapshot of a group that was split off.
+    /// The delay before retrying the failed first snapshot of a group that was split off.
     private static let unsavedRetryTime = Interval.seconds(3)
 
     /// Runs at the end of each full turn: starts snapshots that are due and continues the

@@ -6,7 +6,7 @@ internal import Reconciliation
 
 /// Manages one resource. Each pass observes, decides, writes the status and performs one action.
 ///
-/// What it keeps between passes only paces it, so the process may end at any point.
+/// What it keeps between passes only paces it, so the process may exit at any point.
 final class ClusterLoop {
     private static let idleIntervals = 5
     private static let pauseAfterAction = Duration.milliseconds(100)

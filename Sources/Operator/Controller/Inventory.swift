@@ -126,7 +126,7 @@ struct Inventory {
         try await client.get(kind, name, in: resource.namespace)
     }
 
-    /// For the objects that pods depend on: with a foreign one in its place, nothing may go on but deletion.
+    /// For the objects that pods depend on: with a foreign one in its place, nothing may continue but deletion.
     private func getOwn(_ kind: Kind, _ name: String) async throws -> Object? {
         guard let object = try await get(kind, name) else { return nil }
         if owns(object) { return object }

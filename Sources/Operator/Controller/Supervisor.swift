@@ -50,7 +50,7 @@ public final class Supervisor: Sendable {
         }
     }
 
-    /// Sleeps for so many poll intervals, or until the resource changes.
+    /// Sleeps for this many poll intervals, or until the resource changes.
     func sleep(intervals: Int, unlessChanged resource: Object) async {
         for _ in 0..<intervals {
             // The jitter spreads the clusters' requests over time.

@@ -16,7 +16,7 @@ public actor NodeControl {
     ///
     /// - Parameters:
     ///   - endpoints: the pods that have an address, by ordinal.
-    ///   - clusterID: the cluster to judge if the nodes belong to several.
+    ///   - clusterID: the cluster to assess if the nodes belong to several.
     public func observe(
         _ endpoints: [Int: NodeEndpoint], secret: ClusterSecret, clusterID: String?
     ) async -> NodeSurvey {

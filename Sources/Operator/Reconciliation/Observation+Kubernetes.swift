@@ -29,7 +29,7 @@ public struct ManagedObject: Hashable, Sendable {
 /// The nodes' configuration file. It never says whether to found or to join: see `Bootstrap`.
 public struct ConfigMap: Hashable, Sendable {
     public var identity: Identity
-    /// Those of the last `applyConfigMap`; JSON in the annotation `skein.dev/directives`.
+    /// The directives of the last `applyConfigMap`, stored as JSON in the annotation `skein.dev/directives`.
     public var directives: [String: String]
     /// Applying its manifest with these `directives` would change nothing.
     public var isCurrent: Bool

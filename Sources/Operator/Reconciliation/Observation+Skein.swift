@@ -31,7 +31,7 @@ public enum Health: String, Sendable {
     case healthy, degraded, unavailable, unknown
 }
 
-/// The cluster as `ClusterStatus` judges it.
+/// The cluster as `ClusterStatus` assesses it.
 public struct Cluster: Hashable, Sendable {
     public var id: String
     public var health: Health

@@ -16,7 +16,7 @@ public struct Observation: Hashable, Sendable {
     /// The resource has the finalizer `skein.dev/volumes`.
     public var hasFinalizer: Bool
     public var status: Status
-    /// Those that exist.
+    /// The managed objects that exist.
     public var objects: [ObjectKind: ManagedObject]
     public var configMap: ConfigMap?
     public var statefulSet: StatefulSet?

@@ -16,7 +16,7 @@ extension Reconciler {
         }
     }
 
-    /// A restart is safe only if the nodes say so, and the operator logs in to no node that it cannot verify.
+    /// A restart is safe only if the nodes say so, and the operator authenticates to no node that it cannot verify.
     mutating func reportOldCertificates() {
         guard let new = spec.tlsSecret else { return }
         for (ordinal, pod) in observed.pods.ascending where pod.isReady && !pod.isTerminating {

@@ -43,8 +43,8 @@ extension Reconciler {
             !claim.isTerminating,
             other.kind != .replacement || observed.pods[ordinal]?.problem != nil
         {
-            // That disruption is waiting for this node, which cannot return without a new volume. But the deletion of
-            // another claim may be in flight, so a node that is merely restarting must then keep its data.
+            // The other disruption is waiting for this node, which cannot return without a new volume. But the deletion
+            // of another claim may be in flight, so a node that is merely restarting must then keep its data.
             propose(.deleteClaim(ordinal, uid: claim.identity.uid))
         } else {
             begin(.replacement, of: ordinal, uid: claim.identity.uid)

@@ -4,7 +4,7 @@
 // 2. A running member is taken down only under `status.disruption`, which names one node and is written with a
 //    precondition. A deposed operator can therefore only repeat what its successor does too.
 // 3. Only `spec.replicas` shrinks a cluster. A missing pod or a smaller StatefulSet does not.
-// 4. A claim is deleted only if the user asks for it, or if a majority confirms that its node is no member.
+// 4. A claim is deleted only if the user asks for it, or if a majority confirms that its node is not a member.
 // 5. Failover, recovery and the promotion of a standby are not the operator's business: no action exists for them.
 
 /// Decides the next action for a SkeinCluster, if any, and its status.

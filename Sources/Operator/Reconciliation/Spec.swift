@@ -2,7 +2,8 @@
 public struct Spec: Hashable, Sendable {
     /// Pods 0 to 2 found every cluster, and the others are added. So scaling during the founding is no special case.
     public static let founders = 3
-    /// Those that the schema's limit on `replicas` allows. Any other in a name or in the status is not the operator's.
+    /// The pod ordinals that the schema's limit on `replicas` allows. Any other ordinal in a name or in the status does
+    /// not come from the operator.
     public static let ordinals = 0..<64
 
     /// `metadata.name`.

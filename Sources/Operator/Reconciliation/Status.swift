@@ -18,7 +18,7 @@ public struct Status: Hashable, Sendable {
     public var archiveLag: String?
     /// The time of the last base backup.
     public var lastBackup: Int?
-    /// `Standby.state`, or `promoted`; nil for a cluster that is no standby.
+    /// `Standby.state`, or `promoted`; nil for a cluster that is not a standby.
     public var standby: String?
     /// The smallest request of a bound claim, or 0 if none is bound. The API server lets `storage.size` return to it,
     /// so that a size that was never granted can be taken back.

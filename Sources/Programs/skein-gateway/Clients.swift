@@ -41,7 +41,7 @@ final class Clients: Service, Sendable {
 
         private static let countMax = 500
         var entries: Entries = [:]
-        /// Passwords that the node has found wrong. Repeating one is no guess.
+        /// Passwords that the node has found wrong. Repeating one is not a guess.
         private var refused: Set<Key> = []
 
         /// Removes and returns the other passwords of the key's user and address, if it is a new guess at them.
@@ -83,7 +83,7 @@ final class Clients: Service, Sendable {
     /// A longer body is read only after the node has confirmed the caller's login.
     private static let uncheckedBodyBytes = 16 << 10
 
-    /// For the gateway's own requests, without a login.
+    /// For the gateway's own requests, without authentication.
     let anonymous: Pair
     /// For `SKEIN.PROXY`. Nil unless the node has started this gateway.
     let secret: String?
@@ -94,7 +94,7 @@ final class Clients: Service, Sendable {
     private let certificates: ClientCertificates
     private let revocations: Revocations
     private let logger: Logger
-    /// Separate, so that callers without a login cannot push out those with one.
+    /// Separate, so that unauthenticated callers cannot push out those with one.
     private let accepted = NIOLockedValueBox(Cache())
     private let unauthenticated = NIOLockedValueBox(Cache())
 
@@ -115,7 +115,7 @@ final class Clients: Service, Sendable {
 
     // MARK: Requests
 
-    /// Call it before reading the request's body: it throws if the caller is not logged in.
+    /// Call it before reading the request's body: it throws if the caller is not authenticated.
     func client(for request: Request) async throws -> SkeinClient {
         let client = try await pair(for: request).cluster
         try await admitBody(of: request, client)
@@ -130,7 +130,7 @@ final class Clients: Service, Sendable {
     /// For a request that streams its body or its response.
     func permit(for request: Request) async throws -> Permit {
         let (login, recheck) = try await identify(request)
-        // First, so that no revocation falls between the login and the beginning of the stream.
+        // First, so that no revocation falls between authentication and the beginning of the stream.
         let version = await revocations.version()
         let pair = try await pair(for: login)
         try await admitBody(of: request, pair.cluster)
@@ -190,7 +190,7 @@ final class Clients: Service, Sendable {
         } catch SkeinError.refused(let error)
             where login.proof == .certificate && error.code == "WRONGPASS"
         {
-            // As on the node's TLS port, a certificate that names no user is no login.
+            // As on the node's TLS port, a certificate that names no user does not authenticate the caller.
             return try await pair(for: .anonymous)
         } catch SkeinError.refused(let error) where error.message.hasPrefix("WRONGPASS invalid") {
             cache.withLockedValue { $0.noteRefusal(of: key) }
@@ -262,6 +262,6 @@ final class Clients: Service, Sendable {
 }
 
 extension SkeinClient {
-    /// Throws NOAUTH or WRONGPASS unless the client is logged in. It needs no permission, no leader and no majority.
+    /// Throws NOAUTH or WRONGPASS unless the client is authenticated. It needs no permission, no leader and no majority.
     func checkLogin() async throws { try await command("SKEIN.SESSION", "HELP") }
 }

@@ -47,10 +47,10 @@ private struct HTTPSChannel: ServerChildChannel {
     }
 }
 
-/// Tells a connection that the caller of the current request is logged in.
+/// Tells a connection that the caller of the current request is authenticated.
 struct BodyAdmitted {}
 
-/// Closes a connection on which a request's body has taken too much work without a login: tiny chunks, or a long body that is only
+/// Closes a connection on which a request's body has taken too much work without authentication: tiny chunks, or a long body that is only
 /// read to be discarded.
 ///
 /// Reads are small until the login is confirmed, so backpressure stops an honest caller well before the limit.

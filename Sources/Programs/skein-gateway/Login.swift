@@ -12,7 +12,7 @@ struct Login: Hashable, Sendable {
 
     static let defaultUser = Array("default".utf8)
     static let anonymous = Login(user: defaultUser, proof: .nothing)
-    /// Of a name or a password. A node closes a connection that sends much more before its login.
+    /// Of a name or a password. A node closes a connection that sends much more before it authenticates.
     static let bytesMax = 4096
 
     let user: [UInt8]

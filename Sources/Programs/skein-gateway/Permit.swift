@@ -133,7 +133,7 @@ final class Permit: Sendable {
 
 /// Tells all streams, with one command for all of them, when the node's users have changed.
 actor Revocations {
-    /// The version of a node that is cut off, and so would not learn of a revocation.
+    /// The version of a node that is partitioned, and so would not learn of a revocation.
     static let stale: Int64 = -1
     private static let maxAge = Duration.milliseconds(100)
 

@@ -10,7 +10,7 @@ struct Routes: Sendable {
     /// Bytes of values in one reply to a batch or a listing, unless a single value is longer. Building the JSON takes
     /// several times as much memory.
     static let valueBytesMax = 8 << 20
-    /// The paths for load balancers and monitors, which need no login.
+    /// The paths for load balancers and monitors, which need no authentication.
     static let probes = ["/livez", "/readyz", "/health"]
 
     func add(to router: Router<RequestInfo>) {

@@ -42,7 +42,7 @@ final class TokenKeys: @unchecked Sendable {
         defer { ERR_clear_error() }
         if case .hmac = family {
             secret = Array(text.trimmingCharacters(in: .newlines).utf8)
-            // Anybody who has one token can guess offline. And a public key is no secret.
+            // Anybody who has one token can guess offline. And a public key is not a secret.
             guard secret.count >= 32, !text.contains("-----BEGIN"), !isSet else {
                 throw ValidationError("\(algorithm) needs a random secret of at least 32 bytes")
             }

@@ -71,7 +71,7 @@ struct Tokens: Sendable {
         }
     }
 
-    /// Whether a bearer token has the form of a JWT, and so is no password.
+    /// Whether a bearer token has the form of a JWT, and so is not a password.
     static func isToken(_ text: [UInt8]) -> Bool {
         text.starts(with: "ey".utf8) && text.count { $0 == UInt8(ascii: ".") } == 2
     }
@@ -135,7 +135,7 @@ struct Tokens: Sendable {
         return Data(base64Encoded: Data(standard + padding)).map { Array($0) }
     }
 
-    /// The bytes of a string, or of each element of an array; nil for what is no string.
+    /// The bytes of a string, or of each element of an array; nil for anything that is not a string.
     private static func texts(_ claim: JSON) -> [[UInt8]?] {
         (claim.elements.isEmpty ? [claim] : claim.elements).map {
             if case .string(let text) = $0 { Array(text.utf8) } else { nil }

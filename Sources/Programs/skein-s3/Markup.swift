@@ -19,7 +19,7 @@ struct Markup {
         return found
     }
 
-    /// Whether the element's end is there, as it is not in a document that was cut off.
+    /// Whether the element's closing tag is present. A truncated document lacks it.
     func closes(_ name: String) -> Bool { range(of: "</\(name)>", from: bytes.startIndex) != nil }
 
     /// The text of the first element of that name.

@@ -75,7 +75,7 @@ extension ClusterAdmin {
             try await ask(members, command(local))
             if let error = errors[number] { throw error.asInvalid }
         } else {
-            // Logs in everywhere first, because the password may be about to change.
+            // Authenticates everywhere first, because the password may be about to change.
             _ = try await link.ask(members, ["SKEIN.STATUS"])
             do { _ = try await link.call(command(pairs)) } catch let error as AdminError {
                 throw error.asInvalid

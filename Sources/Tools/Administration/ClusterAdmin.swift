@@ -14,7 +14,7 @@ public struct ClusterAdmin: Sendable {
         try NodeStatus(try await link.call(["SKEIN.STATUS"]))
     }
 
-    /// The same; throws if that node knows no cluster.
+    /// The status of the connected node. Throws if the node belongs to no cluster.
     func memberStatus() async throws -> NodeStatus {
         let own = try await ownStatus()
         guard !own.members.isEmpty else {
@@ -31,7 +31,7 @@ public struct ClusterAdmin: Sendable {
         try await askAll(words, try await memberStatus().members)
     }
 
-    /// The same, if the members are known.
+    /// Sends a command to the given members. Returns the replies of the reachable ones, and the names of the others.
     func askAll(_ words: [String], _ members: [NodeStatus.Member]) async throws -> (
         replies: [(node: String, reply: NodeReply)], missing: [String]
     ) {

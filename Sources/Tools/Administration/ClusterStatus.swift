@@ -12,7 +12,7 @@ public enum Verdict: String, Comparable, CaseIterable, Sendable {
     public static func < (left: Self, right: Self) -> Bool { left.code < right.code }
 }
 
-/// What `skein status` says: whether the data is safe right now, judged from the reports of all nodes that replied.
+/// What `skein status` says: whether the data is safe right now, based on the reports of all nodes that replied.
 ///
 /// 1. A node is up only if it says so itself, and a group serves only if its leader says so and reaches a majority.
 ///    What a node remembers of others, such as the last leader that it heard of, never counts.
@@ -118,7 +118,7 @@ public struct ClusterStatus: Sendable {
     let tenants: [TenantSummary]
     /// Nil without `archive-url`. Its problems make the cluster degraded, but do not keep a node from being stopped.
     public let archive: ArchiveSummary?
-    /// The same for `standby-of`.
+    /// Nil without `standby-of`. Its problems make the cluster degraded, but do not keep a node from being stopped.
     public let standby: StandbySummary?
     /// Nil without secondary indexes. It does not affect the verdict.
     public let search: SearchSummary?
@@ -130,7 +130,7 @@ public struct ClusterStatus: Sendable {
     /// transfer leaderships up to the same lag.
     private static let lagMax = 64
 
-    /// Judges the replies of the nodes of one cluster; nil if none of them has a map.
+    /// Evaluates the replies of the nodes of one cluster; nil if none of them has a map.
     public init?(_ replies: [NodeStatus]) {
         let newest = replies.max {
             ($0.mapVersion, $0.settingsVersion) < ($1.mapVersion, $1.settingsVersion)

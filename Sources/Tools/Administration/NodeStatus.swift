@@ -106,7 +106,7 @@ public struct NodeStatus: Sendable {
     private(set) var tenants: [String: [String: Int]] = [:]
     /// The fields of `INFO archive`, without their prefix; empty without `archive-url`.
     private(set) var archive: [String: String] = [:]
-    /// The same for `INFO standby`.
+    /// The fields of `INFO standby`, without their prefix; empty without `standby-of`.
     private(set) var standby: [String: String] = [:]
     /// Its secondary indexes; empty if it has none.
     private(set) var search: [String: String] = [:]

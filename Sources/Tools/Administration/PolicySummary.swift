@@ -7,7 +7,7 @@ public struct PolicySummary: Sendable {
     private let readReplicas: Int
     /// Why the nodes cannot meet it, even if all of them are up.
     let obstacle: String?
-    /// That obstacle, or else what is wrong with the first misplaced group; nil if the policy is met.
+    /// Why the policy is not met: `obstacle`, or else what is wrong with the first misplaced group. Nil if it is met.
     public let unmet: String?
 
     /// Nil if no node has a region and no policy is set.

@@ -16,7 +16,7 @@ struct ArchiveObjects: Sendable {
     }
 
     /// A chunk or base that stays unreadable while the storage serves another object is damaged, for example by a bad sector.
-    /// A manifest is never judged so, because a mistake there would cost history instead of one base backup.
+    /// A manifest is never treated this way, because a mistake there would cost history instead of one base backup.
     private func get(_ name: String) throws(ArchiveError) -> [UInt8]? {
         var failures = 0
         while true {

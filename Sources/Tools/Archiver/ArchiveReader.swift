@@ -152,7 +152,7 @@ public struct ArchiveReader: Sendable {
     /// Reads and verifies a part of a base.
     public func part(_ name: String) throws(ArchiveError) -> [UInt8] { try read(name) }
 
-    /// A reader that outlasts the grace period misses objects although the archive is whole.
+    /// A reader that outlasts the grace period misses objects although the archive is intact.
     private func read(_ name: String) throws(ArchiveError) -> [UInt8] {
         if let contents = try objects.find(name) { return contents }
         var present = self
@@ -190,7 +190,8 @@ public struct ArchiveReader: Sendable {
         try commit(next, by: isSalvaged ? nil : change)
     }
 
-    /// The same for any catalog. Without a change that leads to it, the manifest is a checkpoint.
+    /// Writes the manifest for the catalog `next`. If no change that leads to it is given, the manifest is a
+    /// checkpoint.
     mutating func commit(_ next: Catalog, by change: CatalogChange?) throws(ArchiveError) {
         invariant(catalog.promotion == nil, "a manifest follows a promotion")
         let manifest = Manifest(

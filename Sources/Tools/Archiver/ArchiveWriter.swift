@@ -68,7 +68,7 @@ final class ArchiveWriter: Sendable {
         try self.init(claiming: archive)
     }
 
-    /// The same without any check of who may write. The archive's store must be writable.
+    /// Takes the archive over without checking who may write to it. The archive's store must be writable.
     init(claiming opened: ArchiveReader) throws {
         var (archive, damage) = (opened, try opened.knownDamage())
         if archive.manifestLoss != nil {

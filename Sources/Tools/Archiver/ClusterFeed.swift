@@ -156,7 +156,7 @@ public final class ClusterFeed {
     }
 
     /// The first value that a node with the group gives: the one that gave the last, else the member, else another.
-    /// Nil if all that reply give nil, or if the group is no more.
+    /// Nil if all that reply give nil, or if the group no longer exists.
     private func askHolders<Value>(of group: UInt32, _ ask: (UInt16) throws -> Value?) throws
         -> Value?
     {

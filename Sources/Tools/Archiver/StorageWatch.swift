@@ -17,7 +17,7 @@ public final class StorageWatch: Sendable {
     /// Whether a call of a watched store is overdue.
     public var isHung: Bool { deadlines.withLock { $0.min() ?? .max } < runtime.now }
 
-    /// The same store, with its calls watched.
+    /// Wraps a store so that its calls are watched.
     public func watching(_ store: any ObjectStore) -> any ObjectStore {
         WatchedStore(store: store, watch: self)
     }

@@ -89,7 +89,7 @@ struct BackupFile {
         return summary
     }
 
-    /// The same, but stops and returns nil when `body` returns false.
+    /// Passes each verified chunk of a file to `body`. Stops and returns nil when `body` returns false.
     private static func readChunks(
         of id: SnapshotID, in directory: DataDirectory,
         _ body: (inout ByteBuffer) throws(BackupProblem) -> Bool

@@ -31,7 +31,7 @@ public struct RestoreTarget {
     }
 
     private let configuration: Configuration
-    /// Those of the node's `encryption-key-file`.
+    /// The keys in the node's `encryption-key-file`.
     let keys: KeyFile?
 
     /// Throws unless the file is that of the first node in its `initial-cluster`.

@@ -73,7 +73,7 @@ struct Events: ParsableCommand {
         }
     }
 
-    /// Polls until the process is ended, or the login is refused.
+    /// Polls until the process is terminated, or authentication fails.
     ///
     /// - Parameter start: the time of `--since`, by the monotonic clock.
     private static func follow(

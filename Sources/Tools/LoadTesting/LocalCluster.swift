@@ -68,7 +68,7 @@ final class LocalCluster {
         if let child = children[name] { Glibc.kill(child.id, isPaused ? SIGSTOP : SIGCONT) }
     }
 
-    /// A line for each time that a node has ended by itself.
+    /// A line for each time that a node exited unexpectedly.
     var crashes: [String] {
         Self.names.forEach(noteCrash)
         return earlierCrashes

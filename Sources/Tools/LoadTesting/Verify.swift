@@ -156,7 +156,7 @@ public struct Verify: ParsableCommand {
     }
 }
 
-/// The first Ctrl-C ends the workloads early, so that they are still checked and their keys deleted. The second ends the process.
+/// The first Ctrl-C ends the workloads early, so that they are still checked and their keys deleted. The second terminates the process.
 enum Interruption {
     private static let wasSignalled = Atomic(false)
 
@@ -165,7 +165,7 @@ enum Interruption {
     static func install() {
         signal(SIGPIPE, SIG_IGN)
         for number in [SIGINT, SIGTERM, SIGHUP] {
-            // Whoever ignores it, as nohup does, wants the run to go on.
+            // Whoever ignores it, as nohup does, wants the run to continue.
             let former = signal(number) { number in
                 Interruption.wasSignalled.store(true, ordering: .relaxed)
                 if number != SIGHUP { signal(number, SIG_DFL) }

@@ -40,7 +40,7 @@ final class VerifyRun: @unchecked Sendable {
     private let workloads: [any PrefixedWorkload]
     private var timeline: VerifyTimeline
     private var coverage = VerifyCoverage()
-    /// Why the run cannot go on.
+    /// Why the run cannot continue.
     private var obstacle: String?
 
     init(_ target: VerifyTarget, clientsPerWorkload: Int, rate: Int, duration: Interval) {
@@ -256,7 +256,7 @@ final class VerifyRun: @unchecked Sendable {
         }
     }
 
-    /// Calls `step` until it returns true. After a `ConnectionError` it goes on at the next address.
+    /// Calls `step` until it returns true. After a `ConnectionError` it continues at the next address.
     private func repeatUntilDone(_ step: (VerifyTarget.Link) throws -> Bool)
         throws
     {

@@ -54,7 +54,7 @@ struct VerifyTimeline {
         if failing.insert(address).inserted { note(event: "\(address) fails: \(failure)", at: now) }
     }
 
-    /// A client has stopped. After the first one, silence is no outage.
+    /// A client has stopped. After the first one, silence is not an outage.
     mutating func noteStop(at now: Moment) {
         endOutage(at: now)
         (end, isStopping) = (now, true)

@@ -5,7 +5,7 @@ internal import ToolSupport
 
 /// Compares the keys of a live source with those of the cluster.
 ///
-/// The source goes on changing, so a key that differs is only a suspect. Suspects are compared again when more of the stream is
+/// The source continues changing, so a key that differs is only a suspect. Suspects are compared again when more of the stream is
 /// applied, and for the last time while the source's writes are paused. So that pause depends on the number of hot keys, and
 /// not on the size of the data.
 final class Comparison {

@@ -319,7 +319,7 @@ public final class ImportTarget {
         return map
     }
 
-    /// Throws if some node cannot hold its share of so many bytes.
+    /// Throws if some node cannot hold its share of this many bytes.
     ///
     /// - Parameter besideKeys: whether the keys that it has now stay.
     func checkMemory(for bytes: Int, besideKeys: Bool) throws {

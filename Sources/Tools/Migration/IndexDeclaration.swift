@@ -10,7 +10,7 @@ public import ToolSupport
 /// A secondary index, as the commands that create it describe it.
 public struct IndexDeclaration {
     public let name: [UInt8]
-    /// Those of `FT.CREATE` behind the name.
+    /// The arguments of `FT.CREATE` that follow the index name.
     let arguments: Words
     var aliases: Words = []
 

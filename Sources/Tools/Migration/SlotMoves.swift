@@ -30,7 +30,7 @@ final class SlotMoves {
     private var horizon: [Int]
     /// For each stream, those that are not applied, in order.
     private var arrivals: [ArraySlice<Arrival>]
-    /// The same by key: their streams, and whether a DEL has left the key out.
+    /// The pending arrivals by key: their streams, and whether a DEL has left the key out.
     private var expected: [[UInt8]: (streams: [Int], hasDeparted: Bool)] = [:]
 
     init(_ links: [ReplicationLink], at positions: [ImportState.Position]) {

@@ -172,7 +172,7 @@ final class Source {
         isCluster ? primaryOfSlot[Int(HashSlot.of(key: key.span).raw)] : 0
     }
 
-    /// Connects and logs in. The cluster's own credentials are never sent here.
+    /// Connects and authenticates. The cluster's own credentials are never sent here.
     func connect(_ host: String, _ port: Int) throws -> NodeConnection {
         let connection = try options.connect(host, port, usesTLS: location.usesTLS)
         if let password = location.password ?? Login.bytes(of: "SKEIN_SOURCE_PASSWORD") {

@@ -1,6 +1,6 @@
 internal import Glibc
 
-/// A running program whose standard input is a socket, so that it notices when this process ends. It inherits the environment.
+/// A running program whose standard input is a socket, so that it notices when this process exits. It inherits the environment.
 public struct ChildProcess: Sendable {
     /// Its process id.
     public let id: Int32

@@ -20,7 +20,7 @@ public protocol ObjectStore: Sendable {
     /// Competing writers must write different bytes: after a lost reply, the contents tell who has won.
     func create(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) -> Bool
 
-    /// A missing object is no error.
+    /// A missing object is not an error.
     func delete(_ name: String) throws(ObjectStoreError)
 
     /// The objects whose names begin with `prefix` and are greater than `after`, in order. Invalid names are left out.

@@ -41,9 +41,9 @@ public final class ClusterReplay {
 
     /// The groups that were asked for, by ascending id.
     public var groups: [OfflineState] { states.values.sorted { $0.group.raw < $1.group.raw } }
-    /// The same without the system group.
+    /// The replayed groups without the system group.
     public var dataGroups: [OfflineState] { groups.filter { $0.group != .system } }
-    /// The same without the tenant groups, which have no keys, scripts or indexes.
+    /// The replayed groups without the system group and the tenant groups, which have no keys, scripts or indexes.
     public var keyGroups: [OfflineState] { groups.filter { $0.slots?.holdsTenants == false } }
 
     /// Builds the states at these positions from the nearest bases. Call this once, and first.

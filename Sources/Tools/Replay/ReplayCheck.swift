@@ -49,7 +49,7 @@ public struct ReplayCheck {
         }
     }
 
-    /// The same for nothing but what one point needs.
+    /// Checks only what is needed to restore one point, and adds any damage to `problems`.
     public mutating func check(_ point: RestorePoint) throws {
         do {
             for position in point.cut.positions { _ = try replay(to: position, in: point.timeline) }

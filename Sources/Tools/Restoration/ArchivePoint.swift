@@ -133,7 +133,7 @@ struct ArchivePoint {
             complain("warning: \(problem); an older base backup and the log were used instead")
         }
         replay.resolveTransactions()
-        // The process ends soon, which is much faster than freeing each key. A tier must be closed, though.
+        // The process exits soon, which is much faster than freeing each key. A tier must be closed, though.
         if tier == nil { _ = Unmanaged.passRetained(replay) }
         return replay
     }

@@ -97,7 +97,7 @@ public struct Promote: ParsableCommand {
         throw Output.failure("the promotion is still in progress: see 'skein status'")
     }
 
-    /// A node refuses writes until it has applied the promotion. One that is cut off must not hold up a failover.
+    /// A node refuses writes until it has applied the promotion. One that is partitioned must not hold up a failover.
     private func waitForLaggingNodes(of cluster: ImportTarget) {
         let deadline = now() + 5000
         var unconfirmed = Set(cluster.nodes.map(\.name))

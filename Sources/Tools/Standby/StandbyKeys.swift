@@ -132,7 +132,7 @@ final class StandbyKeys {
         }
     }
 
-    /// The follower ends with its node, so repeated disconnects are no outage: the node enforces a limit.
+    /// The follower exits with its node, so repeated disconnects are not an outage: the node enforces a limit.
     private func write(batch: ArraySlice<Key>, in database: Int) throws {
         var disconnects = 0
         try target.retrying { node in

@@ -98,7 +98,7 @@ public struct Login: ParsableArguments, Sendable {
 
     public init() {}
 
-    /// Connects and logs in. Each reply may take `seconds` at most.
+    /// Connects and authenticates. Each reply may take `seconds` at most.
     public func connect(host: String, port: Int, seconds: Int = 15) throws -> NodeConnection {
         let location = try location
         var files = TLSContext.Certificates()

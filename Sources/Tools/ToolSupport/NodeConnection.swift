@@ -185,7 +185,7 @@ public final class NodeConnection {
         }
     }
 
-    /// Whether `read` has something to return within so many milliseconds.
+    /// Whether `read` has something to return within this many milliseconds.
     public func isReadable(within milliseconds: Int32) -> Bool {
         var wanted = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         return poll(&wanted, 1, milliseconds) > 0

@@ -182,7 +182,7 @@ public struct ProgressLine {
     }
 }
 
-/// 80 by 24 if the descriptor is no terminal.
+/// 80 by 24 if the descriptor is not a terminal.
 public func terminalSize(_ descriptor: Int32) -> (columns: Int, rows: Int) {
     var size = winsize()
     guard ioctl(descriptor, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0, size.ws_row > 0 else {

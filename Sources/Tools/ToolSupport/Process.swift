@@ -16,7 +16,7 @@ public func seconds(since start: Int64) -> String {
 /// Runs at low priority, because a node may run on the same machine.
 public func yieldToOthers() { _ = nice(10) }
 
-/// Ends the process with the node that started it, even while the storage hangs.
+/// Exits when the node that started this process does, even while the storage hangs.
 public func exitAtEndOfInput() throws {
     try Thread(name: "input") {
         // `readLine` would hold the lock of `stdin`, for which flushing all streams waits.

@@ -131,7 +131,7 @@ int32_t skein_lua_handle(const skein_lua *_Nonnull lua);
 /// Valid until the next run starts.
 skein_text skein_lua_output(const skein_lua *_Nonnull lua);
 
-/// Makes the slices of the calling thread end by processor time as well, wherever the script is. Without it, only
+/// Makes the slices of the calling thread end by CPU time as well, wherever the script is. Without it, only
 /// executed instructions count: that is deterministic, but one instruction can take seconds. Uses SIGVTALRM.
 /// Returns 0, or an errno.
 int skein_preemption_start(void);

@@ -6,13 +6,13 @@
 #include <stdint.h>
 
 /// CRC-32C (Castagnoli) of `count` bytes, continued from `crc` (0 to begin). Uses the SSE 4.2
-/// instruction where the processor has it.
+/// instruction where the CPU has it.
 uint32_t skein_crc32c(uint32_t crc, const void *bytes, size_t count);
 
 /// XXH3 with 64 bits and without a seed.
 uint64_t skein_xxh3(const void *bytes, size_t count);
 
-/// The same with 128 bits. Returns the low half.
+/// XXH3 with 128 bits and without a seed. Returns the low half, and stores the high half in `high`.
 uint64_t skein_xxh3_128(const void *bytes, size_t count, uint64_t *high);
 
 /// SHA-1, as five words, first to last.
@@ -27,7 +27,7 @@ int skein_format_long_fixed(char *text, size_t capacity, int precision, long dou
 int skein_format_long_fixed(char *text, size_t capacity, int precision, double value);
 #endif
 
-/// Tells the processor to load the cache line of an address, without waiting for it.
+/// Tells the CPU to load the cache line of an address, without waiting for it.
 static inline void skein_prefetch(const void *address) { __builtin_prefetch(address); }
 
 /// Keeps the time of one `free` bounded: glibc joins its fast bins within a single call otherwise
@@ -46,7 +46,7 @@ void skein_release_memory(void);
 /// every turn of the loop, because the request covers only the present heap. It does nothing under an address limit.
 void skein_use_huge_pages(int is_wanted);
 
-/// Makes the calling thread yield to others: to `nice` where processors are short, to the end of the
+/// Makes the calling thread yield to others: to `nice` where CPUs are scarce, to the end of the
 /// queue where the disk's scheduler knows priorities.
 void skein_yield_to_others(int nice);
 

@@ -48,7 +48,7 @@ extension SkeinClient {
         try await delete(keys)
     }
 
-    /// The same for an array of keys.
+    /// Deletes an array of keys, and returns how many of them existed.
     ///
     /// - Throws: `SkeinError`.
     @discardableResult
@@ -82,7 +82,7 @@ extension SkeinClient {
         try await command(Command(name, arguments))
     }
 
-    /// The same for a command that was built before.
+    /// Sends a prebuilt command, and returns its reply.
     ///
     /// - Throws: `SkeinError`.
     @discardableResult

@@ -25,7 +25,7 @@ public struct SkeinList<Value: CommandArgument & CommandResult>: Sendable {
 
     /// Waits for an element and removes it; nil after `timeout`. Without one it waits for ever.
     ///
-    /// - Throws: `SkeinError`; `unknownOutcome` if the connection ends while it waits, for an element may have been taken then;
+    /// - Throws: `SkeinError`; `unknownOutcome` if the connection closes while it waits, for an element may have been taken then;
     ///   `CancellationError` if the task is cancelled before there is one.
     public func pop(from end: End = .first, waitingUpTo timeout: Duration?) async throws -> Value? {
         try await client.pop(timeout) { Command(end == .first ? "BLPOP" : "BRPOP", key, $0) }?
@@ -35,7 +35,7 @@ public struct SkeinList<Value: CommandArgument & CommandResult>: Sendable {
     /// Waits for the first element, and moves it to the end of another list; nil after `timeout`. A queue that keeps its jobs
     /// there until they are done loses none.
     ///
-    /// - Throws: `SkeinError`; `unknownOutcome` if the connection ends while it waits, for an element may have been taken then;
+    /// - Throws: `SkeinError`; `unknownOutcome` if the connection closes while it waits, for an element may have been taken then;
     ///   `CancellationError` if the task is cancelled before there is one.
     public func move(to other: SkeinList, waitingUpTo timeout: Duration?) async throws -> Value? {
         try await client.pop(timeout) { Command("BLMOVE", key, other.key, "LEFT", "RIGHT", $0) }?

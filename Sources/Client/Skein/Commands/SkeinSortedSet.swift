@@ -82,7 +82,7 @@ public struct SkeinSortedSet<Value: CommandArgument & CommandResult>: Sendable {
 
     /// Waits for an entry and removes it; nil after `timeout`. Without one it waits for ever.
     ///
-    /// - Throws: `SkeinError`; `unknownOutcome` if the connection ends while it waits, for an element may have been taken then;
+    /// - Throws: `SkeinError`; `unknownOutcome` if the connection closes while it waits, for an element may have been taken then;
     ///   `CancellationError` if the task is cancelled before there is one.
     public func pop(highest: Bool = false, waitingUpTo timeout: Duration?) async throws -> Entry? {
         let reply = try await client.pop(timeout) {

@@ -56,7 +56,7 @@ public struct SkeinStream<Value: CommandArgument & CommandResult>: Sendable {
 
     /// Waits for entries that no consumer of the group has got; none after `timeout`. They stay pending until `acknowledge`.
     ///
-    /// - Throws: `SkeinError`; `refused` if there is no such group; `unknownOutcome` if the connection ends while it waits, after
+    /// - Throws: `SkeinError`; `refused` if there is no such group; `unknownOutcome` if the connection closes while it waits, after
     ///   which `claim` finds the entries; `CancellationError`.
     public func read(
         as consumer: String, of group: String, limit: Int = 10, waitingUpTo timeout: Duration?

@@ -27,7 +27,7 @@ final class KeyCopies {
     ]
     /// Beyond so many copies, calls go to the groups.
     private static let keysMax = 256
-    /// A large key is copied after so many calls on it, while all copies so far have fewer bytes than this.
+    /// A large key is copied after this many calls on it, while all copies so far have fewer bytes than this.
     private static let callsBeforeLargeCopy = 128
     private static let fetchedBytesMax = 4 << 20
     /// A key with more writes is not copied any more, because its value could not be predicted.
@@ -60,7 +60,8 @@ final class KeyCopies {
         roundsWithoutCopies = isDeferred ? 64 : 0
     }
 
-    /// The same plan, without the rounds that can be executed on the copies. Their writes wait for a later `ask`.
+    /// Returns the plan without the rounds that can be executed on the copies. Their writes are deferred to a later
+    /// `ask`.
     func shorten(_ plan: Plan) -> Plan {
         var plan = plan.skippingEmptyRounds()
         while case .ask(let calls, let isLast, let then) = plan {

@@ -1,6 +1,6 @@
 internal import Replication
 
-/// How a command goes on, in terms of commands that each concern one group.
+/// How a command continues, in terms of commands that each concern one group.
 enum Plan {
     case reply(Reply)
     /// One round. `then` gets the replies of the calls that need a reply, and makes no further calls if the round `isLast`.

@@ -37,7 +37,7 @@ extension Planner {
     private func target(of command: Command) -> Int {
         switch command.spec.crossGroup {
         case .rename, .sort, .combine(into: .second): command.keys[1]
-        // Of several STORE options the last one counts. A key that is called STORE is no option.
+        // Of several STORE options the last one counts. A key that is called STORE is not an option.
         case .combine(into: .storeOption):
             command.keys.sorted().reduce(1) { $1 > $0 + 1 ? $1 : $0 }
         case .combine(into: .first), .combine(into: nil): command.keys[0]

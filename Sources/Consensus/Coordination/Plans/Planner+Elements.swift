@@ -93,7 +93,8 @@ extension Planner {
         return false
     }
 
-    /// The same for a client that waits. `$` becomes an id at the first look, so that later ones miss no entry.
+    /// Plans a blocking XREAD or XREADGROUP. The first attempt resolves `$` to an id, so that later attempts miss no
+    /// entry.
     func awaitEntries(_ job: Job) -> Plan {
         let command = job.commands[0]
         guard !command.spec.isWrite, isDivisible(command) else { return readStreams(command) }

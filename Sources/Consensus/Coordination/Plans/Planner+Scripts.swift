@@ -181,7 +181,7 @@ extension Planner {
         }
     }
 
-    /// Compiles a script, and goes on with its digest unless it has an error.
+    /// Compiles a script, and continues with its digest unless it has an error.
     private func compile(
         _ text: Word, for command: Command, then: @escaping (SHA1) -> Plan
     ) -> Plan {

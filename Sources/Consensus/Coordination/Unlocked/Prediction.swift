@@ -17,7 +17,7 @@ final class Prediction {
     }
 
     /// The `replayCost` of the writes that are executed again in front of a call. Beyond it, the call gets a round of its
-    /// own. But calls that add data go on behind the last few writes: their replies are then wrong, and rarely used.
+    /// own. But calls that add data continue behind the last few writes: their replies are then wrong, and rarely used.
     static let replayCostMax = 512
     private static let replayCostForAdding = 8
     /// Of all calls and replies. Beyond it, the rest of the plan runs round by round.
@@ -31,7 +31,7 @@ final class Prediction {
     /// By key, the positions in `writes` that its value depends on, ascending. Replicas keep nothing between two
     /// predictions, and repeating all writes each time would take quadratic time.
     private var dependencies: [Key: [Int]] = [:]
-    /// When the plan goes on round by round at the latest.
+    /// When the plan continues round by round at the latest.
     private let endsAt: Instant
     /// Since when another transaction's lock has been in the way.
     var lockedSince: Instant?

@@ -6,8 +6,8 @@ public struct ApplyAllowance {
     /// Fragments of large commands are copied, not executed, so this many of their bytes count as
     /// one.
     static let fragmentDivisor = 8
-    /// The same for a follower that is catching up. It must apply faster than it receives: when its log is complete, it may
-    /// become the leader, and clients would then wait for its backlog.
+    /// On a follower that is catching up, this many bytes count as one. It must apply faster than it receives: once its
+    /// log is complete it may become the leader, and clients would then wait for its backlog.
     static let catchUpDivisor = 3
 
     /// The group that applies first in this turn.

@@ -67,7 +67,8 @@ struct LoadAhead {
         return state.requestValues(ofEntry: entry.payload, kind: entry.kindRaw)
     }
 
-    /// The same for entries that were read back from disk.
+    /// Requests values for entries that were read back from disk, and returns whether the next entry must wait before
+    /// it is applied.
     mutating func scan(
         _ records: Span<UInt8>, _ tier: ColdTier, isLeader: Bool, _ core: borrowing RaftCore,
         _ state: borrowing ReplicatedState

@@ -82,7 +82,7 @@ public struct ClientSessions {
         /// Neighbours in the list by last use; -1 means none.
         fileprivate var older = -1
         fileprivate var newer = -1
-        /// The same among the sessions of its owner.
+        /// Neighbours in the list of the owner's sessions, by last use; -1 means none.
         fileprivate var olderOfOwner = -1
         fileprivate var newerOfOwner = -1
 

@@ -77,7 +77,7 @@ struct InboundStream {
     var current: UInt64 { stream }
     private var next: UInt64 = 0
 
-    /// Judges the next frame, in the receiver's current term.
+    /// Classifies the next frame, in the receiver's current term.
     mutating func judge(_ header: ForwardHeader, boot: UInt64) -> StreamVerdict {
         if boot < self.boot { return .ignore }
         let isKnown = boot == self.boot && header.term == term && header.stream == stream

@@ -5,7 +5,7 @@ internal import Raft
 
 /// The leader's part in WATCH.
 ///
-/// The leader judges a transaction's conditions by the `WatchedKeyTable` when it forms the entry, and marks those that
+/// The leader evaluates a transaction's conditions by the `WatchedKeyTable` when it forms the entry, and marks those that
 /// hold. So replicas need not know anything about watched keys, and a new leader, which knows nothing of earlier
 /// changes, lets no transaction run that began to watch before.
 ///

@@ -132,7 +132,7 @@ struct ReadBacklog: ~Copyable {
         }
     }
 
-    /// Loads the keys of the first reads into the processor's caches. Returns for how many reads, at least 1.
+    /// Loads the keys of the first reads into the CPU's caches. Returns for how many reads, at least 1.
     func prefetchKeys(_ state: inout ReplicatedState) -> Int {
         let count = min(items.count, Keyspace.expectedKeysMax)
         guard count > 1 else { return 1 }

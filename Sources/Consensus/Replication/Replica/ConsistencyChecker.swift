@@ -34,7 +34,7 @@ public struct ConsistencyChecker {
     private static let interval = Interval.seconds(1)
     /// Approximate number of keys that one consistency check covers.
     private static let keysPerCheck = 2000
-    /// The same for all groups of a node together.
+    /// Approximate number of keys that the checks of all of a node's groups cover together.
     private static let keysPerNode = 16_000
     /// Approximate bytes that one check hashes. Groups often check in the same turn.
     private static let bytesPerCheck = 256 << 10
@@ -124,7 +124,7 @@ public struct ConsistencyChecker {
         return judged.filter { $0.digest != majority.digest }.map(\.node)
     }
 
-    /// Adds the digest of a read replica, which is judged but has no say. Returns the node if the majority contradicts it.
+    /// Adds the digest of a read replica, which is checked but has no vote. Returns the node if the majority contradicts it.
     public mutating func add(_ digest: UInt64, ofReader node: NodeID, at index: LogIndex)
         -> [NodeID]
     {

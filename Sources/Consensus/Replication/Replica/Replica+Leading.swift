@@ -47,7 +47,7 @@ extension Replica {
 
     // MARK: Input
 
-    /// Whether `add` takes a run of so many bytes while scripts wait or run.
+    /// Whether `add` takes a run of this many bytes while scripts wait or run.
     public func hasCapacityForRun(of bytes: Int) -> Bool {
         !isHeldByScripts || proposer.pendingBytes + bytes <= ReplicationLimits.scriptQueueBytesMax
     }

@@ -92,7 +92,7 @@ extension Replica {
         return true
     }
 
-    /// The same for a peer's step, under the lease: see `read`.
+    /// Executes a peer's `ReadStep` under the leader's lease, and appends the reply. See `read`.
     public mutating func read(
         step: Span<UInt8>, clock: Int64, limit: Int, into output: inout ByteBuffer
     ) -> ReadOutcome {
@@ -215,12 +215,13 @@ extension Replica {
 
     /// Whether the state is at least as new as any that this node has shown before its start.
     public mutating func hasReplayed(_ now: Moment) -> Bool {
-        // A new leader may have cut off the end of the old log.
+        // A new leader may have truncated the end of the old log.
         let ever = Instant(nanoseconds: .min)
         return state.applied >= applier.replayEnd || isFresh(after: ever, renewal: ever, now)
     }
 
-    /// The same without asking the leader for a proof.
+    /// Whether the log from before this node's start has been applied. Unlike `hasReplayed`, this never asks the
+    /// leader.
     public var hasAppliedOldLog: Bool { state.applied >= min(applier.replayEnd, core.lastIndex) }
 
     /// Whether a cross-group transaction has had a write lock on one of the read's keys for at least `age`. It may have been

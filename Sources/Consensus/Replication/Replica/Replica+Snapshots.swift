@@ -76,7 +76,7 @@ extension Replica {
         self.loader = consume loader
     }
 
-    /// The state is whole, as of `index`. Reads whose place was before that are refused.
+    /// The state is complete, as of `index`. Reads whose place was before that are refused.
     public mutating func endLoading(upTo index: LogIndex) {
         invariant(isLoading, "a state that was not loaded")
         loader = nil

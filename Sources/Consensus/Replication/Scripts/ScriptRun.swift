@@ -144,7 +144,7 @@ extension ReplicatedState {
         context.isInScript = flags.contains(.inScript)
         defer { context.isInScript = false }
         context.random = SeededGenerator(seed: try reader.read())
-        // The leader has judged the effort, in total.
+        // The leader has already checked the total effort.
         context.lookedAt = 0
         context.reply.bytes.removeAll(keepingCapacityUpTo: ScriptEffects.digestedBytesMax)
         // With this margin nothing is cut that belongs to the digest.

@@ -12,7 +12,7 @@ struct Delivery: ~Copyable {
     /// The nodes that vote in the group, while this replica leads it; otherwise nil.
     var voters: [UInt16]?
     var budget = ReplyBudget(replyLimit: 0, bytes: 0, peers: .low)
-    /// For how long slow commands may be applied before the loop goes on. By default without a limit.
+    /// For how long slow commands may be applied before the loop continues. By default without a limit.
     var time = TimeShare(of: nil)
     /// Replies to deliver. Their bytes are in the state's `context.reply.bytes`.
     var replies: [CommandReply] = []

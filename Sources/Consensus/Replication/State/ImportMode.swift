@@ -13,7 +13,7 @@ extension CommandSpec {
         "READONLY You can't write while data is being imported (import-mode)."
 }
 
-// A client's node refuses writes in `import-mode`, but one that was frozen or cut off does not know the mode yet. So the groups
+// A client's node refuses writes in `import-mode`, but one that was frozen or partitioned does not know the mode yet. So the groups
 // refuse them too, from the entry on that logs the mode. A cut-over relies on that.
 extension CommandContext {
     /// Without an id, the groups could not tell an importer from other clients.
@@ -36,7 +36,8 @@ extension CommandContext {
         }
     }
 
-    /// The same for the operations of a transaction's step.
+    /// Whether `import-mode` or `ImportFence` forbids the operations of a transaction step. If so, this writes the
+    /// error reply.
     mutating func refusesForImport(operations: Span<UInt8>) -> Bool {
         refusesForImport {
             var changesKeys = false

@@ -56,7 +56,7 @@ public final class Redivision {
         spiller = OfflineSpiller()
         loaded.append(state.parts)
         state.resetParts()
-        // That has brought back the slots that the group lost in splits.
+        // The reset has restored the slots that the group lost in splits, so narrow them again.
         state.own(sources[loaded.count - 1].slots)
         if !state.holdsTenants {
             var keys = takeAllKeys()

@@ -201,7 +201,7 @@ extension ReplicatedState {
                     command, sequence: number, origin: run.origin,
                     isOnSkipList: hasSkips && isOnSkipList(ordinal), &delivery)
                 if !present.isEmpty { try serveWritten(in: payload, &delivery) }
-                // Those that have waited for this very command.
+                // Execute the reads that were waiting for this particular command.
                 if isOwn { executePlacedReads(seed: ~(seed ^ ordinal), &delivery) }
                 if reader.remaining > 0, delivery.time.isUsedUp {
                     suspension = EntrySuspension(
@@ -213,7 +213,7 @@ extension ReplicatedState {
         if !present.isEmpty { present.removeAll() }
     }
 
-    /// Loads the first keys of the next commands into the processor's caches. What it cannot read,
+    /// Loads the first keys of the next commands into the CPU's caches. What it cannot read,
     /// it leaves to `apply`.
     private mutating func prefetchKeys(of count: Int, _ reader: ByteReader) {
         guard count > 1 else { return }

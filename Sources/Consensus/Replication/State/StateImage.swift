@@ -93,7 +93,7 @@ public struct StateImageLoader: ~Copyable {
     private var head = ByteBuffer()
     /// Whether the state has the parts that are in the head, such as the transactions.
     public private(set) var hasHead = false
-    /// The parts whose bodies are incomplete, except those in `Extensions`. They enter the state when they are whole.
+    /// The parts whose bodies are incomplete, except those in `Extensions`. They enter the state when they are complete.
     private var loading: [any StatePart] = []
     private var keys: KeyspaceLoader
 

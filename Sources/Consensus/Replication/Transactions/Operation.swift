@@ -16,11 +16,11 @@ public struct Operation: Equatable {
         case ask
         /// The command gets a reply, and takes effect with the commit.
         case write
-        /// The same without a reply, which saves trying the command out.
+        /// The command takes effect with the commit and gets no reply, which saves its speculative execution.
         case writeBlindly
         /// A DUMP that fails if the key is large, is a stream, or can expire.
         case copy
-        /// The same with a higher limit on the size.
+        /// Like `copy`, but with a higher size limit.
         case copyLarge
 
         public var hasReply: Bool { self == .ask || self == .write || isCopy }

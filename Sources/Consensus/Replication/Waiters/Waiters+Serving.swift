@@ -159,7 +159,7 @@ extension Waiters {
     {
         for id in delivery.lockedOut {
             lockOut(id)
-            // That was no last try.
+            // An attempt that ran into a lock does not count as the waiter's last try.
             if self[id]?.end != nil { update(Waiters.End(), of: id) }
         }
         delivery.lockedOut.removeAll()

@@ -386,7 +386,7 @@ struct Waiters: ~Copyable {
     /// The next entry must name this waiter.
     mutating func serve(_ id: WaiterID) { due.append(id) }
 
-    /// The next entry may add so many elements to the key of a queue.
+    /// The next entry may add this many elements to the key of a queue.
     ///
     /// - Parameter source: the node through which they are pushed; nil if that is not known.
     mutating func fill(_ queue: UInt64, with count: Int, from source: UInt16? = nil) {
@@ -408,7 +408,7 @@ struct Waiters: ~Copyable {
 
     var hasGroups: Bool { !groups.isEmpty }
 
-    /// The same for the groups that read a stream.
+    /// Notes that the next entry may add `count` elements for each consumer group that reads a stream.
     mutating func fillGroups(of stream: UInt64, with count: Int, from source: UInt16?) {
         for group in groups[stream] ?? [] { fill(group, with: count, from: source) }
     }

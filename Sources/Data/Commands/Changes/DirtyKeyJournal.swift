@@ -101,7 +101,8 @@ public final class DirtyKeyJournal {
         return bytes.copyBytes()
     }
 
-    /// The same for a consumer whose cursors are still those of the parents.
+    /// The records after the cursors of a consumer that still refers to the two parents of a merged group; nil if some
+    /// are missing.
     public func records(afterParents lowerCursor: UInt64, _ upperCursor: UInt64) -> [UInt8]? {
         guard let parents, let lower = parents.lower.records(after: lowerCursor),
             let upper = parents.upper.records(after: upperCursor),

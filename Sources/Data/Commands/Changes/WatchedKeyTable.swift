@@ -138,7 +138,7 @@ public final class WatchedKeyTable {
         }
     }
 
-    /// The same for a write to unknown keys.
+    /// Notes that entry `index`, or the speculative batch, has a write whose keys are unknown.
     public func notePossibleChangeOfAll(in index: UInt64) {
         if speculation == nil { allNamedAt = index } else { speculation?.namesAll = true }
     }

@@ -54,7 +54,7 @@ public struct Announcement: ~Escapable {
         reply.append(list)
     }
 
-    /// The same for scripts that have published nothing.
+    /// Appends what precedes the reply of scripts that have published no messages.
     public static func begin(_ reply: inout ByteBuffer, calls: CallReport) {
         guard !calls.isEmpty else { return }
         reply.append(0)

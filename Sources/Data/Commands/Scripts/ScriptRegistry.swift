@@ -18,7 +18,7 @@ public struct ScriptRegistry: StatePart {
 
     /// Scripts known only from EVAL.
     public static let evaluatedMax = 500
-    /// The same for the bytes of their texts, besides the newest one.
+    /// The maximum total size of the scripts known only from EVAL, not counting the newest one.
     static let evaluatedBytesMax = 4 << 20
     /// Bytes of all scripts and libraries. Snapshots copy them at once.
     public static let bytesMax = 64 << 20
@@ -238,7 +238,7 @@ public struct ScriptRegistry: StatePart {
     public mutating func restore(_ earlier: ScriptRegistry) {
         let version = librariesVersion
         self = earlier
-        // The same number must never stand for other libraries.
+        // A version number must never be reused for a different set of libraries.
         if version != librariesVersion { librariesVersion = version + 1 }
     }
 

@@ -40,7 +40,7 @@ public protocol ChunkedValue: DumpableValue {
 }
 
 extension DumpReader {
-    /// The text of a `TextualValue` is invalid. The reader is then behind the value, so an import can go on.
+    /// The text of a `TextualValue` is invalid. The reader is then behind the value, so an import can continue.
     public static let refusedText = DecodeError.invalid("JSON document")
     /// A `TextualValue` takes more work than one RESTORE may.
     public static let tooMuchText = DecodeError.invalid("size of JSON document")
@@ -65,7 +65,7 @@ extension Keyspace {
             ? composite(handle) as? any TextualValue : nil
     }
 
-    /// The same for a `ChunkedValue`.
+    /// The key's value as a `ChunkedValue`. Nil for other types, whose cold values are not loaded.
     public func chunked(_ handle: KeyHandle) -> (any ChunkedValue)? {
         handleType(of: handle) is any ChunkedValue.Type
             ? composite(handle) as? any ChunkedValue : nil

@@ -57,7 +57,7 @@ extension CommandContext {
         return writer.bytes.copyBytes()
     }
 
-    /// The same as the payload of FUNCTION DUMP.
+    /// The function libraries, encoded as the payload of FUNCTION DUMP.
     public var libraryPayload: [UInt8] {
         var writer = DumpWriter()
         let records = libraryRecords

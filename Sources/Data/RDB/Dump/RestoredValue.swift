@@ -192,7 +192,7 @@ public enum RestoredValue {
 }
 
 extension SortedSetValue {
-    /// The same members in the encoding that the limits ask for.
+    /// Returns a sorted set with these members, in the encoding that the limits call for.
     public func packed(order: SipHash, limits: EncodingLimits) -> SortedSetValue {
         guard !isEmpty, count <= limits.zsetMaxListpackEntries else { return self }
         let copy = SortedSetValue(order: order)

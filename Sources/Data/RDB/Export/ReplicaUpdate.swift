@@ -257,7 +257,7 @@ public struct ReplicaUpdate: ~Copyable {
         return next
     }
 
-    /// A server without such expiries logs an error, and goes on.
+    /// A server without such expiries logs an error, and continues.
     private mutating func expire(_ field: [UInt8], at time: Int64) {
         send("HPEXPIREAT", text(time), text("FIELDS"), text(1), field)
     }

@@ -284,7 +284,7 @@ struct TreeLeaf: LeafNode {
         header.used &+= shift
     }
 
-    /// The same entries with space for more; the old handle is invalid if the leaf moved.
+    /// Returns this leaf with capacity for more entries. The old handle is invalid if the leaf moved.
     private func withCapacity(entries: Int, bytes: Int) -> TreeLeaf {
         let header = header
         let wantedSlots = Int(header.count) + entries
@@ -304,7 +304,7 @@ struct TreeLeaf: LeafNode {
         return moved(slots: Int(header.slots), heap: max(Int(header.used) * 2, 64))
     }
 
-    /// The same entries without free space, for a leaf that will hardly grow.
+    /// Returns this leaf without its free space, for a leaf that is unlikely to grow.
     func fitted() -> TreeLeaf {
         let header = header
         guard header.heap - header.used > 256 else { return self }

@@ -87,7 +87,7 @@ public struct Defragmentation: ~Copyable {
         return unsafe mover.move(block, bytes: bytes)
     }
 
-    /// The same for an array of `count` values.
+    /// Moves an array of `count` values if necessary, charges the budget, and returns the array's address.
     @unsafe
     mutating func move<T>(_ block: UnsafeMutablePointer<T>, count: Int) -> UnsafeMutablePointer<T> {
         unsafe move(UnsafeMutableRawPointer(block), bytes: count * MemoryLayout<T>.stride)

@@ -4,7 +4,7 @@ extension Keyspace {
     /// Whether `defragment` may be called. An image or a speculative execution refers to blocks by their addresses.
     public var canDefragment: Bool { !core.state.isKeeping }
 
-    /// Goes on with a pass for about `budget` heap blocks, and returns whether it is done with this keyspace. All handles are
+    /// Continues with a pass for about `budget` heap blocks, and returns whether it is done with this keyspace. All handles are
     /// stale afterwards. Nothing that a command can see changes, nor does `memoryBytes`.
     public mutating func defragment(_ pass: inout Defragmentation, budget: Int) -> Bool {
         invariant(canDefragment, "blocks move under an image or a speculative execution")
@@ -14,7 +14,7 @@ extension Keyspace {
     }
 }
 
-// Like all functions of this name, these return false if the slice has ended first, and then go on there the next time.
+// Like all functions of this name, these return false if the slice has ended first, and then continue there the next time.
 
 extension OpenItem {
     /// Moves the other blocks of the item's value.

@@ -136,7 +136,7 @@ extension CollectionPlace {
         home.core.editLogs?.record(at: home.site, size: { _ in size }, { _ in edit() })
     }
 
-    /// The same for a member, before it changes.
+    /// Records the state of a member before it changes. Call this only if `hasEditLog`.
     @inline(never)
     func record(member: Span<UInt8>, oldBytes: Int = 0, old: () -> MemberState?) {
         guard let home else { return }

@@ -81,12 +81,12 @@ extension CollectionPlace {
         return edit(as: T.self, body)
     }
 
-    /// The same for a change that the caller then describes with `record`.
+    /// Changes the value in place. The caller must then describe the change with `record`.
     public func edit<T: CompositeValue & ~Copyable, R>(as _: T.Type, _ body: (inout T) -> R) -> R {
         change { unsafe body(&T.value(of: $0.item).pointee) }
     }
 
-    /// Passes an edit of so many bytes to the exports that follow the key, if any.
+    /// Passes an edit of this many bytes to the exports that follow the key, if any.
     public func record(bytes: Int, _ edit: () -> ValueEdit) {
         if hasEditLog { record(size: bytes, edit) }
     }

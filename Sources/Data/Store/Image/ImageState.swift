@@ -10,7 +10,7 @@ internal import Tiering
 /// then merges the tables with the kept keys, and a kept key takes precedence. Keeping is cheap: a
 /// string's bytes are copied, moved or shared, and a large collection shares its nodes. FLUSHDB
 /// keeps the whole old database, which later changes cannot reach. SWAPDB moves databases while the
-/// image goes on; here a database always has the number that it had at the beginning.
+/// image continues; here a database always has the number that it had at the beginning.
 ///
 /// Invariants:
 /// 1. The state of a key after the cursor, as of the beginning, is what is kept for it; if nothing
@@ -75,7 +75,7 @@ struct ImageState: ~Copyable {
     /// Notes that two databases have changed places.
     mutating func swapDatabases(_ one: Int, _ other: Int) { numbers.swapAt(one, other) }
 
-    /// The same site with the number that its database had at the beginning.
+    /// Returns the site with the number that its database had when the image began.
     private func original(_ site: Keyspace.Site) -> Keyspace.Site {
         Keyspace.Site(database: numbers[site.database], slot: site.slot, hash: site.hash)
     }
@@ -131,7 +131,7 @@ struct ImageState: ~Copyable {
         return !kept.contains(Self.prefix(site), name.readable)
     }
 
-    /// Whether the image is within its limit with so many more bytes. If not, it is over the limit for good.
+    /// Whether the image is within its limit with this many more bytes. If not, it is over the limit for good.
     @discardableResult
     mutating func checkLimit(adding more: Int = 0) -> Bool {
         if bytes + sharedStringBytes + more > bytesMax { isOverLimit = true }

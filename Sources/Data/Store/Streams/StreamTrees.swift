@@ -36,7 +36,7 @@ public struct StreamDraft: ~Copyable {
 
 /// How far to trim a stream.
 public enum StreamTrimming: Sendable {
-    /// To at most so many entries.
+    /// Trims to at most this many entries.
     case length(Int)
     /// To entries from this id on.
     case from(StreamID)

@@ -80,7 +80,8 @@ extension Keyspace {
         core.state.tiering.droppedCount = core.state.tiering.transient.count
     }
 
-    /// The same after a command, where changed values are spilled too. All handles are stale afterwards.
+    /// Frees the values that a command loaded although memory was short, and spills the ones that it changed. All
+    /// handles are stale afterwards.
     @inline(__always)
     public mutating func endCommand() {
         if !core.state.tiering.transient.isEmpty { spillTransientValues() }

@@ -65,7 +65,7 @@ extension BloomLayout {
 }
 
 extension BloomLayer {
-    /// In a large bitmap each probe misses the processor's caches several times.
+    /// In a large bitmap each probe misses the CPU's caches several times.
     fileprivate var probingWork: Int {
         hashCount * (byteCount > 4 << 20 ? 128 : byteCount > 64 << 10 ? 32 : 12)
     }

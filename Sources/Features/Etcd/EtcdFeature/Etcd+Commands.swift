@@ -30,7 +30,7 @@ public enum Etcd: NodeFeature {
         // The client's node holds it back, and then it is executed like EVENTS.
         row("skein.etcd|wait", arity: -7, [.readonly, .skipSlowlog]).with(.deferred),
         row("skein.etcd|grant", arity: 5, [.write, .denyoom]),
-        // Leases go on expiring during a pause, and their renewals change no key.
+        // Leases continue expiring during a pause, and their renewals change no key.
         row("skein.etcd|renew", arity: -4, .write).with(.ignoresWritePause),
         row("skein.etcd|revoke", arity: -4, .write),
         row("skein.etcd|ttl", arity: -5, .readonly),

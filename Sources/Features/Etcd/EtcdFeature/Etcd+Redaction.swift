@@ -1,7 +1,7 @@
 public import RESP
 
 extension Etcd {
-    /// The positions of the arguments that may be values. The request may be cut off, as in the slow log; from where it is
+    /// The positions of the arguments that may be values. The request may be truncated, as in the slow log; from where it is
     /// malformed, all arguments count.
     public static func valuePositions(in request: Request) -> [Int] {
         guard request.count > 4 else { return [] }

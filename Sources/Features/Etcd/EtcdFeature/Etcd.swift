@@ -137,7 +137,8 @@ extension ReplyWriter {
         for number in numbers { integer(number) }
     }
 
-    /// The same behind the tenant's revision and term.
+    /// Begins an array with the tenant's revision and term, followed by `numbers` and by `more` elements that the
+    /// caller writes.
     fileprivate mutating func begin(_ tenant: Tenant, _ numbers: [Int64] = [], more: Int = 0) {
         array([tenant.revision, tenant.term], more: numbers.count + more)
         for number in numbers { integer(number) }

@@ -9,7 +9,7 @@ struct History {
     private(set) var byKey = SharedList<Version>()
     /// The newest version of each key that exists, by key.
     private(set) var live = SharedList<Version>()
-    /// Those of `live` with a lease, by lease and key.
+    /// Live keys that are attached to a lease, ordered by lease and key.
     private(set) var leased = SharedList<Version>()
     /// The sums over all versions.
     private(set) var bytes = 0
@@ -20,7 +20,7 @@ struct History {
     /// The rank in `changes` of the first one at or after a position.
     func rank(of position: Position) -> Int { changes.partitionPoint { $0.position >= position } }
 
-    /// The same in `byKey`.
+    /// The rank in `byKey` of the first version at or after this key and position.
     func rank(of key: [UInt8], at position: Position) -> Int {
         byKey.partitionPoint {
             let order = $0.key.order(to: key)

@@ -24,7 +24,7 @@ public enum RestoredRevision {
         return saved + margin + date * stepsPerMillisecond % (100 * margin)
     }
 
-    /// The same for a log entry of a cluster version.
+    /// The revision after a restore, by the rule of the cluster version that the log entry belongs to.
     static func after(_ saved: Int64, unixMilliseconds: Int64, clusterVersion: UInt32) -> Int64 {
         clusterVersion >= since
             ? after(saved, unixMilliseconds: unixMilliseconds)

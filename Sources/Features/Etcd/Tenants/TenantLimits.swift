@@ -19,7 +19,7 @@ public enum TenantLimits {
     /// The changes that it may walk to count keys at earlier revisions: as many as fit the default quota.
     static let changesMax = 1 << 23
 
-    /// A read ends its slice after so many bytes or versions.
+    /// A read ends its slice after this many bytes or versions.
     static let sliceBytes = 1 << 20
     static let sliceVersions = 4096
     /// The versions and leases that one entry expires or reclaims, unless a single lease has more keys.

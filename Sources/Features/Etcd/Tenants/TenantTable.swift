@@ -36,7 +36,7 @@ public struct TenantTable: TenantPart {
         return (rank, rank < all.count && all[rank].name == name)
     }
 
-    /// Those of the tenants that exist, ascending.
+    /// The names of the tenants that exist, in ascending order.
     public var names: [[UInt8]] { all.filter { $0.phase != .absent }.map(\.name) }
 
     /// Nil if it was never written.

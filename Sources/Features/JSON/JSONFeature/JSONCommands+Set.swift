@@ -122,7 +122,7 @@ extension JSONCommands {
         }
     }
 
-    /// The object to which a path adds a member; nil if the value exists, or its parent is no object.
+    /// The object to which a path adds a member; nil if the value exists, or its parent is not an object.
     static func newMember(_ path: JSONPath, in document: JSONDocument, _ workspace: JSONWorkspace)
         throws(JSONError) -> (object: Match, name: [UInt8])?
     {

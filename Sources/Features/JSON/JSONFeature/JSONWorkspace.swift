@@ -106,7 +106,7 @@ final class JSONWorkspace {
         return arguments.root
     }
 
-    /// The same for every `step`-th argument from `first` on, as the elements of an array.
+    /// Parses every `step`-th argument from `first` on, and returns them as the elements of an array.
     func parse(_ request: borrowing Request, from first: Int, step: Int = 1) throws(JSONError)
         -> JSONNode
     {
@@ -187,7 +187,7 @@ extension [JSONWorkspace.Match] {
     /// In document order, each value once.
     var distinct: Self { sorted(skipping: ==) }
 
-    /// The same without the values that are inside other matches.
+    /// The distinct matches in document order, without values that are nested inside other matches.
     var outermost: Self { sorted(skipping: { $1.starts(with: $0) }) }
 
     private func sorted(skipping isCovered: (_ kept: [Int], _ next: [Int]) -> Bool) -> Self {

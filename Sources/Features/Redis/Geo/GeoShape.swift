@@ -76,7 +76,7 @@ struct GeoShape {
         }
     }
 
-    /// The same for what is within these angles of the center, in radians.
+    /// Rectangles that together contain every point within these angles of the center, in radians.
     private func bounds(halfWidth: Double, halfHeight: Double) -> [Rectangle] {
         // In degrees, about two cells. It absorbs all rounding, including that of codes above 2^53 to scores.
         let margin = 1e-5

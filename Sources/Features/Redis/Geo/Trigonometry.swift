@@ -1,7 +1,7 @@
 internal import RESP
 
 /// Trigonometric functions, equal on every node: a logged command may store what they return, and
-/// the C library's results depend on its version and on the processor.
+/// the C library's results depend on its version and on the CPU.
 ///
 /// The series are summed with more precision than the result has, so it is nearly always the double
 /// next to the exact value, as the C library's is.

@@ -96,7 +96,7 @@ extension CommandContext {
     ///
     /// - Parameters:
     ///   - rank: of the last match that is wanted, negative from the back; 0 for all.
-    ///   - comparisons: after so many elements the search ends anyway; 0 for no limit.
+    ///   - comparisons: after this many elements the search ends anyway; 0 for no limit.
     fileprivate mutating func maySearch(
         _ list: ListValue, for element: Span<UInt8>, upToMatch rank: Int, comparisons: Int = 0
     ) -> Bool {

@@ -240,7 +240,7 @@ extension CommandContext {
         _ = stream.withEntry(id, &cursor) { reply.entry($0) }
     }
 
-    /// XAUTOCLAIM: replies with the id to go on from, the entries claimed, and the ids of those that no
+    /// XAUTOCLAIM: replies with the id to continue from, the entries claimed, and the ids of those that no
     /// longer exist.
     fileprivate mutating func claimAll(
         _ claim: Streams.Claim, from first: StreamID, _ limit: Int, _ attempts: inout Int,

@@ -119,7 +119,7 @@ extension CommandContext {
         var ids: [StreamID] = []
         var hasLast = false
         for position in options.keys {
-            // A client that waits in XREAD goes on waiting for a stream.
+            // A client that waits in XREAD continues waiting for a stream.
             if attempt?.isLater != true, isOther(request[position]) { return nil }
             let text = request[position + options.keys.count].beforeZero
             if text.count == 1, text[0] == UInt8(ascii: "$") || text[0] == UInt8(ascii: "+") {

@@ -91,7 +91,7 @@ extension PendingEntry {
     /// The count after one more delivery. The greatest one, which XNACK FATAL sets, stays.
     var nextDeliveries: Int64 { deliveries == .max ? .max : deliveries + 1 }
 
-    /// Whether it has been idle for so many milliseconds. A released entry always has.
+    /// Whether it has been idle for this many milliseconds. A released entry always has.
     func isIdle(for duration: Int64, at now: Int64) -> Bool {
         duration == 0 || isReleased || now &- time >= duration
     }

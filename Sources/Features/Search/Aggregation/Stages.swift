@@ -129,7 +129,7 @@ final class Arrangement: Stage {
 
     var keys: [SortKey] = []
     var offset = 0
-    /// That of `LIMIT` or `MAX`.
+    /// The count given by `LIMIT` or `MAX`.
     var count: Int?
     /// Whether it passes records on at once, because it has no keys and they arrive in order.
     var isStreaming = false

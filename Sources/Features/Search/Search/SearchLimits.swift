@@ -14,7 +14,8 @@ public enum SearchLimits {
     public static let dimensionsMax = 32768
     /// Bytes of the indexed values of one document, which is indexed at once. A larger one counts as an indexing failure.
     public static let documentBytesMax = 16 << 20
-    /// The same for its words, tags and other values. Each that is new to its segment takes about a microsecond.
+    /// Words, tags and other values of one document. Each one that is new to its segment takes about a microsecond to
+    /// index.
     static let documentTermsMax = 200_000
     /// Bytes of a key. No index covers a longer one, because each would hold a copy.
     static let keyBytesMax = 16 << 10
@@ -34,13 +35,15 @@ public enum SearchLimits {
 
     /// Current documents in a `Segment`. A full segment is split.
     static let segmentDocumentsMax = 8192
-    /// The same for its bytes. A query scans a segment of vectors in about a millisecond.
+    /// Bytes of a `Segment`. A query scans a segment of vectors in about a millisecond.
     static let segmentBytesMax = 4 << 20
     /// Bytes of the names that wait to be indexed. Beyond it, the index is rebuilt instead.
     static let pendingBytesMax = 64 << 20
-    /// The same for all indexes of a replica together. Only those beyond their equal share of it are rebuilt.
+    /// Bytes of the names that wait to be indexed in all indexes of a replica. Beyond this limit, the indexes that
+    /// exceed their equal share are rebuilt.
     static let allPendingBytesMax = 256 << 20
-    /// The same for the keys that change at once, counted for each index that covers them.
+    /// Keys that change in one turn, counted once for each index that covers them. Beyond this limit, indexes are
+    /// rebuilt instead.
     static let changesPerTurnMax = 250_000
     /// The work beyond its budget after which a slice is moved to the queue of slow queries.
     static let fastOverrun = 8 * Work.millisecond

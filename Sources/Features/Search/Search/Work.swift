@@ -19,7 +19,7 @@ public struct Work {
 
     public mutating func spend(_ units: Int) { spent += units }
 
-    /// The same for work that cannot pause. Throws once it has used up the overrun.
+    /// Spends units on work that cannot pause. Throws once the work has used up the overrun.
     public mutating func charge(_ units: Int) throws(SearchError) {
         spent += units
         guard spent - budget < overrun else { throw .tooMuchWork }

@@ -29,7 +29,7 @@ final class Node {
         self.flusher = flusher
     }
 
-    /// The same node for another tenant.
+    /// Returns a handle to this node for another tenant, with the given shared limits.
     func sharing(_ limits: SharedLimits) -> Node {
         Node(address, secret: secret, certificate, flusher, within: limits)
     }

@@ -4,7 +4,7 @@ internal import Skein
 
 /// A pipelined connection to the node. Unlike the client library's, it stays on the event loop, with no task or promise for a command.
 ///
-/// It has no timeout: the node has its own, calls have their deadlines, and this process ends with the node.
+/// It has no timeout: the node has its own, calls have their deadlines, and this process exits with the node.
 final class NodeConnection: ChannelInboundHandler, Flushable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer

@@ -1,7 +1,7 @@
 internal import GatewayCore
 internal import RPC
 
-/// Limits a tenant's logins that the node has not yet decided. Each holds a connection.
+/// Limits a tenant's pending authentication attempts. Each holds a connection.
 final class PendingLogins {
     private var counts: [IPAddress: Int] = [:]
     private let total: SharedLimit.Share

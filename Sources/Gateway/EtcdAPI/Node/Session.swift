@@ -15,9 +15,9 @@ struct Identity: Hashable {
     let proof: Proof
 }
 
-/// One caller's connections to the node, for one tenant. They are logged in as the caller, so the node checks and audits everything.
+/// One caller's connections to the node, for one tenant. They are authenticated as the caller, so the node checks and audits everything.
 ///
-/// The node closes them when the login is revoked. The session then logs in again, and if that fails, it ends its streams.
+/// The node closes them when the login is revoked. The session then authenticates again, and if that fails, it ends its streams.
 final class Session {
     /// Replies are ordered, so work that could delay other work has a connection of its own.
     enum Lane: Int, CaseIterable {
@@ -55,7 +55,7 @@ final class Session {
     var hasExpired: Bool { expiresAt != .distantFuture && expiresAt <= .now() }
     var mayReadStale: Bool { lanes[Lane.stale.rawValue]?.failure != .denied }
 
-    /// A command that needs a login, but no permission and no leader.
+    /// A command that needs authentication, but no permission and no leader.
     private static var loginCheck: NodeCommand { NodeCommand("SKEIN.SESSION", "HELP") }
 
     /// Ends the session if the node refuses its login.

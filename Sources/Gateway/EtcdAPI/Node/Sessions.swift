@@ -11,7 +11,7 @@ final class Sessions {
         let identity: Identity
     }
 
-    /// How long a certificate is known to name no user, so that not each of its calls is a failed login.
+    /// How long a certificate is known to name no user, so that its calls do not each count as a failed authentication.
     private static let unknownNameTime = TimeAmount.seconds(2)
     private static let waitersMax = 8192
 
@@ -26,7 +26,7 @@ final class Sessions {
         guard case .certificate = identity.proof else {
             return try logIn(identity, tenant, call, next)
         }
-        // As on the node's TLS port, a certificate that names no user is no login.
+        // As on the node's TLS port, a certificate that names no user does not authenticate the caller.
         func goOnAnonymously() throws {
             try logIn(Identity(address: identity.address, proof: .nothing), tenant, call) {
                 [self] result in

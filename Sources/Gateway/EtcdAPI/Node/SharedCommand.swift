@@ -2,7 +2,7 @@ internal import NIOCore
 internal import RPC
 internal import Skein
 
-/// A subcommand of `SKEIN.PROXY` about a tenant, for calls that need no login. Anybody may make those, so all that wait share
+/// A subcommand of `SKEIN.PROXY` about a tenant, for calls that need no authentication. Anybody may make those, so all that wait share
 /// one command.
 final class SharedCommand {
     typealias Continuation = (Result<Reply, Status>) throws -> Void

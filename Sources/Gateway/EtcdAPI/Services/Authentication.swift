@@ -7,7 +7,7 @@ internal import Skein
 struct Authentication {
     let sessions: Sessions
 
-    /// Each attempt has a connection of its own, so the node throttles and audits it like any login from that address.
+    /// Each attempt has a connection of its own, so the node throttles and audits it like any other attempt from that address.
     func authenticate(_ request: AuthenticateRequest, _ call: Call, _ tenant: Tenant) throws {
         let (node, logins) = (tenant.node, tenant.passwordLogins)
         try logins.begin(from: call.address)
@@ -37,14 +37,14 @@ struct Authentication {
         }
     }
 
-    /// A client that hears `noAuthentication` goes on without a login. That is right only if there are no users to log in as.
+    /// A client that gets `noAuthentication` continues unauthenticated, which is correct only if there are no users.
     private func refuse(on connection: NodeConnection, _ call: Call) {
         connection.send(NodeCommand("ACL", "USERS")) { result in
             call.end((try? result.get().array?.count) == 1 ? .noAuthentication : .wrongPassword)
         }
     }
 
-    /// Authentication counts as enabled if a login is required.
+    /// Authentication counts as enabled if the node requires credentials.
     func status(_ request: EmptyRequest, _ call: Call, _ tenant: Tenant) throws {
         try sessions.find(Identity(address: call.address, proof: .nothing), in: tenant, for: call) {
             result in

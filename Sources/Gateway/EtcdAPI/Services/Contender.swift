@@ -66,7 +66,7 @@ final class Contender {
         }
     }
 
-    /// Reads its own key and its predecessor's together, so that it cannot win after its lease has ended.
+    /// Reads its own key and its predecessor's together, so that it cannot win after its lease has expired.
     private func check(value: Data? = nil) throws {
         var queue = RangeRequest(queueOf: place.name, .descend)
         queue.keysOnly = true

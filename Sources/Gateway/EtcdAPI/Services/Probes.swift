@@ -5,7 +5,7 @@ internal import RPC
 internal import Skein
 internal import SwiftProtobuf
 
-/// The version and the health checks. They need no login.
+/// The version and the health checks. They need no authentication.
 enum Probes {
     private static let json = "application/json"
 

@@ -3,7 +3,7 @@ internal import Protos
 internal import RPC
 internal import Skein
 
-/// Does the reads of a `Feed`, on a connection of its own, because they block. After a failure it goes on at the next tick.
+/// Does the reads of a `Feed`, on a connection of its own, because they block. After a failure it continues at the next tick.
 final class FeedReader {
     let feed: Feed
     private let tenant: Tenant

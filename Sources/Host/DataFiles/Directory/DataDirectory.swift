@@ -58,7 +58,7 @@ public final class DataDirectory: Sendable {
     public let path: String
     /// The directory itself, for syncing its entries.
     private let descriptor: Int32
-    /// The file LOCK. The kernel releases the lock when the process ends, however it ends.
+    /// The file LOCK. The kernel releases the lock when the process exits or crashes.
     private let lock: Int32
     private let unlocked = Monitor<DirectoryKey?>(nil)
     /// Gets the length of each piece that `BackupFile` reads. Only tools set it, and they use a directory on one thread.
@@ -119,7 +119,7 @@ public final class DataDirectory: Sendable {
         guard unlink(path) == 0 || errno == ENOENT else { throw currentError("remove", path) }
     }
 
-    /// If this process is root, gives entries to the owner of `other`, who must go on using them.
+    /// If this process is root, gives entries to the owner of `other`, who must still be able to use them.
     ///
     /// - Parameter entries: nil for all of them, and the directory itself.
     public func give(_ entries: [String]? = nil, toOwnerOf other: DataDirectory) throws(FileError) {

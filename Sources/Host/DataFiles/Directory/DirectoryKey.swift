@@ -139,7 +139,7 @@ public struct DirectoryKey: Sendable {
         return file
     }
 
-    /// The reverse. A file that is torn or damaged is returned as it is, for its reader to judge.
+    /// The reverse. A file that is torn or damaged is returned as it is, for its reader to check.
     func opened(_ file: [UInt8]) -> [UInt8] {
         var reader = ByteReader(
             file.span.extracting(droppingFirst: min(file.count, Self.magic.count)))

@@ -6,7 +6,7 @@ public import UV
 ///
 /// It executes commands one by one, in order, with `SnapshotExecutor`. All are short except for
 /// waiting on the disk, and the thread runs at low priority, so that the log's syncs and the loop
-/// go first. None of its errors is fatal: the engine learns of a full or broken disk and goes on
+/// go first. None of its errors is fatal: the engine learns of a full or broken disk and continues
 /// with its log.
 public final class SnapshotThread: Sendable {
     /// A command in the queue; `isRefused` if there was no space for it.
@@ -25,7 +25,7 @@ public final class SnapshotThread: Sendable {
     private let monitor = Monitor(State())
     private let thread: JoinedThread
 
-    /// A tenth of a busy processor; as much as the thread can use of an idle one.
+    /// A tenth of a busy CPU; as much as the thread can use of an idle one.
     private static let nice: Int32 = 10
 
     /// Starts the thread. `report` is called on it, and must only pass the event on.

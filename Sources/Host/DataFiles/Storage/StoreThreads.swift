@@ -57,7 +57,7 @@ public final class StoreThreads {
     public init(_ store: any ValueStore, on loop: Loop, onEvent: @escaping (StoreEvent) -> Void)
         throws(UVError)
     {
-        // Where processors are scarce, the loop goes first, and with it the reads of hot keys.
+        // Where CPUs are scarce, the event loop has priority, and with it the reads of hot keys.
         loads = try Pool("skein-load", count: 4, nice: 5, store, events)
         backgroundLoads = try Pool("skein-readahead", count: 3, nice: 10, store, events)
         puts = try Pool("skein-spill", count: 1, nice: 0, store, events)

@@ -52,7 +52,7 @@ public final class StoreWatch: Sendable {
         }
     }
 
-    /// The same for a put, which is timed.
+    /// Runs a put in the engine, times it, and counts its error.
     func put(_ body: () throws(ValueStoreError) -> Void) throws(ValueStoreError) {
         let start = monotonicNanoseconds()
         state.withLock { $0.puts.append(start) }

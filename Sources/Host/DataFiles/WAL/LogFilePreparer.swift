@@ -149,7 +149,7 @@ final class LogFilePreparer: Sendable {
     }
 
     /// Creates a smaller file for a segment when the disk has no space for a full one, so that the
-    /// log can go on until the space is used up. Runs on the caller's thread.
+    /// log can continue until the space is used up. Runs on the caller's thread.
     ///
     /// - Parameters:
     ///   - atMost: bytes to try first.

@@ -17,10 +17,10 @@ public final class LogThread: Sendable {
         /// Batches up to `written` may be acknowledged; batches up to `synced` are on stable storage
         /// (the argument of `WALWriter.durable(upTo:)`). Both are equal in the mode `always`.
         case progress(written: UInt64, synced: UInt64)
-        /// The next segment cannot be prepared, or the reserve is not whole. The open segment can
+        /// The next segment cannot be prepared, or the reserve is incomplete. The open segment can
         /// still take up to its size, but it is time to refuse writes of clients.
         case low(FileError)
-        /// Ends `low`: there is space for the next segment, and the reserve is whole.
+        /// Ends `low`: there is space for the next segment, and the reserve is restored.
         case headroom
         /// Not even the reserve has space left: queued batches wait until there is some.
         case full(FileError)
@@ -28,7 +28,7 @@ public final class LogThread: Sendable {
         case goesOn
         /// The file of a released segment could not be removed. The next start tries again.
         case leftover(FileError)
-        /// The log has failed; the process must end.
+        /// The log has failed; the process must exit.
         case failed(FileError)
     }
 
@@ -125,7 +125,7 @@ public final class LogThread: Sendable {
     public var recentSyncTime: Interval { monitor.withLock { $0.recentSyncTime } }
 
     /// Takes over the files of released segments (`WALWriter.takeReleased`), to reuse or remove
-    /// them; any thread. The next recovery removes those that are left when the process ends.
+    /// them; any thread. The next recovery removes those that are left when the process exits.
     public func release(_ segments: [UInt64]) { preparer.release(segments) }
 
     public func statistics() -> LogStatistics {

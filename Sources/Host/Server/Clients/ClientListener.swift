@@ -12,7 +12,7 @@ struct ClientPort {
     /// See `ClientListener.frontEndAddress`.
     var isForFrontEnd = false
 
-    /// Those that are set.
+    /// The client ports that the configuration enables.
     static func all(of configuration: Configuration) -> [ClientPort] {
         [
             ClientPort(number: configuration.port, isInClusterMode: false, isSecure: false),
@@ -169,7 +169,7 @@ final class ClientListener {
         let configuration = host.engine.configuration
         let limit = DescriptorLimit.clientsMax(
             ioThreads: ioPolicy.threads, engine: configuration.storage.engine)
-        // At the limit itself, the engine may still make space by evicting a client without a login.
+        // At the limit itself, the engine may still make space by evicting an unauthenticated client.
         return sessionCount + lingering.count <= limit
     }
 
@@ -190,7 +190,7 @@ final class ClientListener {
     /// Closes the connection after flushing its output.
     func close(_ session: SessionID) {
         guard let connection = connection(of: session) else { return }
-        // Clients without a login must not be able to hold descriptors.
+        // Unauthenticated clients must not be able to hold descriptors.
         let mayLinger = connection.flush() && host.engine.isAuthenticated(session)
         forget(session)
         if mayLinger { connection.leave(.init(lingering)) } else { connection.end() }

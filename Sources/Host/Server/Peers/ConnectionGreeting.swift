@@ -77,7 +77,7 @@ final class GreetingReader: TCPStreamOwner {
     private var onGreeting: ((GreetingReader, TCPStream, ConnectionGreeting?) -> Void)?
 
     /// `onGreeting` is called once and takes over the stream. It gets nil for an unknown greeting,
-    /// after a timeout, and if the connection ended.
+    /// after a timeout, and if the connection closed.
     init(
         _ stream: TCPStream, within limit: Interval,
         onGreeting: @escaping (GreetingReader, TCPStream, ConnectionGreeting?) -> Void

@@ -12,7 +12,7 @@ internal import UV
 /// starting it, and nobody has to say where others reach it.
 ///
 /// A node that belongs to a cluster already asks each of them once which cluster theirs is. It warns if that is another one,
-/// and goes on: the address may be left over from when it joined.
+/// and continues: the address may be left over from when it joined.
 final class JoinRequest: TCPStreamOwner {
     private static let interval = Interval.seconds(2)
     private static let dialTime = Interval.seconds(2)

@@ -139,7 +139,7 @@ final class PeerLinks {
         forget(connection)
     }
 
-    /// The connection ended or broke.
+    /// The connection was closed or broke.
     func lost(_ link: LinkID, _ error: UVError?) {
         guard let connection = connections[link.raw] else { return }
         // In TLS 1.3 a client learns only after its handshake that its certificate is refused.

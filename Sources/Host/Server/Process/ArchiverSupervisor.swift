@@ -50,7 +50,7 @@ struct ArchiverSupervisor {
         running = (keeper, wanted)
     }
 
-    /// Ends the process. Call it once.
+    /// Stops the process. Call it once.
     func stop() { running?.keeper.kill() }
 
     func launch(_ configuration: Configuration) -> Launch? {

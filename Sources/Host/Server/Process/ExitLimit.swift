@@ -2,7 +2,7 @@ internal import Bytes
 internal import Glibc
 internal import Synchronization
 
-/// Ends the process at a deadline if it is still running.
+/// Terminates the process at a deadline if it is still running.
 ///
 /// A running name lookup cannot be interrupted, and libuv waits for its thread when a loop is
 /// closed and again at exit. A resolver that is silent for half a minute must not hold up a node

@@ -124,7 +124,7 @@ final class GatewaySupervisor {
     /// Tells the gateway to end, and does not wait for it. Call it once.
     func stop() { close(lifeline) }
 
-    /// The same for a process that needs no clean shutdown, and may be frozen.
+    /// Stops the process with SIGKILL, for one that needs no clean shutdown and may be frozen.
     func kill() {
         stop()
         child.withLock { if let process = $0 { _ = Glibc.kill(process, SIGKILL) } }

@@ -3,7 +3,7 @@ internal import Bytes
 /// Limits the log lines of each topic (`LogLine.topic`) and counts the omitted ones, so that a flood of similar events
 /// neither fills the disk, nor slows the loop, nor hides other events.
 struct LineBudget {
-    /// What a client without a login can cause has a limit per minute.
+    /// What an unauthenticated client can cause has a limit per minute.
     private static let anonymousTopics: Set<Substring> = [
         "client-closed", "client-not-accepted", "login-failed",
     ]

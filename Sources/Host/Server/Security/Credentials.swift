@@ -13,7 +13,8 @@ struct Credentials: Sendable {
     /// With which a new node may ask to join, one for each cluster secret. It is sent to a client port, so it must reveal
     /// nothing about the secret.
     let joinTokens: [String]
-    /// The same for the Kubernetes operator. They differ, because a join token permits much less.
+    /// The Kubernetes operator's tokens, one for each cluster secret. They differ from the join tokens, which permit
+    /// much less.
     let operatorTokens: [String]
     /// Of the cluster secrets, in the order of their file.
     let fingerprints: [String]

@@ -53,7 +53,7 @@ extension TCPStream {
         if !isClosing { startReading() }
     }
 
-    /// Goes on in plaintext after a handshake that only served to authenticate. The other end must have sent nothing since.
+    /// Continues in plaintext after a handshake that only served to authenticate. The other end must have sent nothing since.
     public func stopTLS() {
         secure = nil
         pauseReading()

@@ -1,7 +1,7 @@
 internal import Access
 internal import Bytes
 
-/// Bounds the audit lines that anybody can cause without a login. Within a period, the first few events of each kind and
+/// Bounds the audit lines that anybody can cause without authentication. Within a period, the first few events of each kind and
 /// source get a line each. The others are counted, and the counts are reported at growing intervals.
 struct AuditFloodLimit {
     struct Source: Equatable {

@@ -18,7 +18,7 @@ public struct AuditTrail {
         let database: Int
         let isLoggedIn: Bool
 
-        /// - Parameter user: nil if it has not logged in.
+        /// - Parameter user: nil if it has not authenticated.
         public init(id: Int64, address: String, user: Word?, database: Int) {
             self.id = id
             self.address = address
@@ -77,7 +77,7 @@ public struct AuditTrail {
         lines.append(line)
     }
 
-    /// Records a command that was refused for want of a login, or of current users.
+    /// Records a command that was refused because the client is not authenticated, or the node's users are stale.
     public mutating func recordRefusal(
         _ spec: CommandSpec, of client: Client, _ context: borrowing NodeContext
     ) {

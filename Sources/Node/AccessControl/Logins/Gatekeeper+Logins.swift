@@ -6,7 +6,7 @@ internal import Settings
 
 /// How a connection gets, keeps and loses its user.
 extension Gatekeeper {
-    /// The result of a login that may have to wait for the throttle.
+    /// The result of an authentication attempt that may have to wait for the throttle.
     public enum Attempt {
         case accepted, waits
         case refused(String)
@@ -184,7 +184,7 @@ extension Gatekeeper {
         login.set(login.user?.withoutPermissions)
     }
 
-    /// Forgets old failures, and the connections that have logged in or gone. Call about once a second.
+    /// Forgets old failures, and the connections that have authenticated or gone. Call about once a second.
     public mutating func secondPassed(now: Instant, isUnauthenticated: (SessionID) -> Bool) {
         throttle.expire(now: now)
         unauthenticated.keep(where: isUnauthenticated)

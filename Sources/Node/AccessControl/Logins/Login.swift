@@ -10,7 +10,7 @@ internal import Settings
 public struct Login {
     /// How the client became its user.
     enum Proof {
-        /// The default user needed no password. As in Redis, the client stays logged in when one is set, unless the node was
+        /// The default user needed no password. As in Redis, the client stays authenticated when one is set, unless the node was
         /// out of touch when it connected: the password may be older than the connection then.
         case nothing(isProvisional: Bool)
         /// The client had no user when the default user's password was removed. It must log in once there is one again.
@@ -21,15 +21,15 @@ public struct Login {
         case host
     }
 
-    /// Nil until the client has logged in.
+    /// Nil until the client has authenticated.
     public private(set) var user: User?
     var proof = Proof.openDoor
     /// Whether commands must be checked: false only for a user who may do everything.
     public private(set) var needsCheck = true
-    /// SKEIN.STRICT: the connection ends when the same login would fail.
+    /// SKEIN.STRICT: the connection is closed once its credentials are no longer valid.
     public var isStrict = false
     let session: SessionID
-    /// When the login that waits for the throttle may be judged.
+    /// When the throttled authentication attempt may be checked.
     var attemptAt: Instant?
     /// Since when the client has had no user, and the bytes for which it counts in `UnauthenticatedClients`.
     var unauthenticatedSince: Instant
@@ -112,7 +112,7 @@ public struct Login {
         }
     }
 
-    /// Whether the node may serve a read without its group's leader. A node that is cut off cannot know whether the user still
+    /// Whether the node may serve a read without its group's leader. A node that is partitioned cannot know whether the user still
     /// exists, so it does that only for `acl-max-staleness`, or where anybody may read everything.
     public func mayReadStale(_ context: borrowing NodeContext) -> Bool {
         let seconds = max(1, context.configuration.access.stalenessSeconds)

@@ -2,7 +2,7 @@ public import Access
 public import Bytes
 internal import Cryptography
 
-/// Short-lived passwords, with which a program that a gateway runs logs in as that gateway's caller.
+/// Short-lived passwords, with which a program that a gateway runs authenticates as that gateway's caller.
 public struct LoginGrants {
     private struct Grant {
         let user, password: Word

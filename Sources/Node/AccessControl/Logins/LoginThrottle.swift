@@ -3,7 +3,7 @@ internal import Bytes
 
 /// Slows down password guessing, for each pair of address and user.
 ///
-/// After a few failures every attempt waits before it is judged, the right password too: otherwise a guesser would hang up as
+/// After a few failures every attempt waits before it is checked, the right password too: otherwise a guesser would hang up as
 /// soon as the reply is late. Only so many attempts wait at once, so more connections do not help.
 struct LoginThrottle {
     struct Source: Hashable {
@@ -33,7 +33,7 @@ struct LoginThrottle {
 
     private var records: [Source: Record] = [:]
 
-    /// When an attempt that arrives now may be judged; nil if too many are waiting.
+    /// When an attempt that arrives now may be checked; nil if too many are waiting.
     ///
     /// - Parameter delayMax: in milliseconds.
     mutating func admit(_ source: Source, delayMax: Int, now: Instant) -> Instant? {

@@ -4,7 +4,7 @@ internal import Cluster
 internal import Cryptography
 public import NodeCore
 
-/// Proves to any node that its bearer has logged in with a password: the result of etcd's Authenticate.
+/// Proves to any node that its bearer has authenticated with a password: the result of etcd's Authenticate.
 ///
 ///     text = user in hexadecimal "." expiry "." HMAC-SHA-256 in hexadecimal
 ///

@@ -6,7 +6,7 @@ internal import Settings
 
 /// The connections that have no user. Anybody can open them, so their number and their memory are limited.
 public struct UnauthenticatedClients {
-    /// Oldest first. Some may have logged in or gone since.
+    /// Oldest first. Some may have authenticated or gone since.
     private var queue = Deque<SessionID>()
     private var count = 0
     /// The input and output that they hold.
@@ -29,7 +29,7 @@ public struct UnauthenticatedClients {
     }
 
     /// The next to close for a new connection, if they have their share of `maxclients` or no place is free. It may have
-    /// logged in or gone meanwhile.
+    /// authenticated or gone meanwhile.
     public mutating func takeOldest(amongConnections total: Int, _ context: borrowing NodeContext)
         -> SessionID?
     {

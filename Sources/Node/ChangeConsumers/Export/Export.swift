@@ -76,7 +76,7 @@ public final class Export {
     private static let changedBytesMax = 256 << 20
     /// Large values would otherwise keep their leader busy.
     private static let bytesPerSecondMax: Int64 = 64 << 20
-    /// A node whose knowledge of the changes is older may be cut off. It asks the groups more often than that.
+    /// A node whose knowledge of the changes is older may be partitioned. It asks the groups more often than that.
     private static let viewAgeMax = Interval.milliseconds(500)
     private static let pingInterval = Interval.seconds(1)
     /// The journal has no functions, so the libraries are compared this often.
@@ -103,7 +103,7 @@ public final class Export {
     private var changedSet = Set<Key>()
     /// The large values of which the replica or the file has some or all, each with its position for the next request.
     private var positions: [Key: [UInt8]] = [:]
-    /// The values that are being sent in pieces. Only the first goes on, so that the replica holds few of them twice.
+    /// The values that are being sent in pieces. Only the first continues, so that the replica holds few of them twice.
     private var copying = Deque<Key>()
     private var copyingSet = Set<Key>()
     /// The end of the record that is being written to the file.

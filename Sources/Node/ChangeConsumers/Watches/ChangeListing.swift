@@ -162,7 +162,7 @@ public struct ChangeListing: CommandTask {
             })
     }
 
-    /// Replies, or goes on if there is nothing to report yet.
+    /// Replies, or continues if there is nothing to report yet.
     private mutating func finish(_ map: ClusterMap, _ context: borrowing NodeContext) -> TaskStep {
         let isBeginning = cursor == nil
         let (changes, reached) = merge(in: map)

@@ -3,7 +3,7 @@ internal import Bytes
 
 /// A standby's users, and which of them came from the primary.
 ///
-/// If the primary requires a login, its users replace all others. If it does not, it must neither open the standby nor lock out
+/// If the primary requires authentication, its users replace all others. If it does not, it must neither open the standby nor lock out
 /// its operator. So the users that were defined or changed on the standby stay as they are.
 @_spi(Admin) public struct StandbyUsers {
     private static let fingerprintBytes = 4
@@ -31,7 +31,7 @@ internal import Bytes
         }
     }
 
-    /// Those that were defined or changed on the standby.
+    /// The users that were defined or changed on the standby.
     var ownUsers: [User] {
         let foreign = Set(
             stride(from: 0, to: adopted.count, by: Self.fingerprintBytes).map {

@@ -13,7 +13,7 @@ internal import Store
 /// Eviction begins at 95 % of the limit, so that writes rarely have to wait for it. Each group gives up a share of the excess
 /// in proportion to its size. Keys then live about equally long in all groups, which approximates one global LRU.
 ///
-/// Only replicas that have proven to be fresh count. One that replays its log, loads a snapshot or is cut off may hold keys
+/// Only replicas that have proven to be fresh count. One that replays its log, loads a snapshot or is partitioned may hold keys
 /// that were deleted long ago, and no key of the present must go for those.
 struct MemoryPressure {
     private static let reportInterval = Interval.milliseconds(5)

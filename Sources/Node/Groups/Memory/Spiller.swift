@@ -79,7 +79,7 @@ public struct Spiller {
         let pinned = usedBytes - freed - imageBytes - tier.cachedBytes
         tier.pressure.lacksCandidates = lapsWithoutCandidate >= 2
         tier.pressure.holdsWrites = mayRelieve && pinned > limit
-        // A leader with more space may go on adding data. This node then falls behind instead of running out of memory.
+        // A leader with more space may continue adding data. This node then falls behind instead of running out of memory.
         tier.pressure.holdsFollowers =
             context.capacity.isStoreFull && !context.cluster.peers.isEmpty && pinned > limit / 4 * 5
         tier.pressure.warmingAllowance = max(Self.bytesPerTurn, limit - usedBytes + freed)

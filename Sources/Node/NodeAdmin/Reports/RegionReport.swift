@@ -17,7 +17,7 @@ struct RegionReport {
     private(set) var isPolicyMet = true
     /// The regions whose loss would stop some group.
     private(set) var indispensable: Set<String> = []
-    /// Those whose loss would stop a group under `survive region`.
+    /// The regions whose loss would stop a group that has the policy `survive region`.
     private(set) var atRisk: Set<String> = []
 
     init(_ engine: borrowing Engine, _ health: ClusterHealth) {

@@ -50,7 +50,7 @@ public struct Capacity {
         return combine(now: now)
     }
 
-    /// The same for the value store.
+    /// Records whether the value store is full. Returns whether `onDisk` changed.
     public mutating func changed(isStoreFull: Bool, now: Instant) -> Bool {
         self.isStoreFull = isStoreFull
         return combine(now: now)

@@ -30,8 +30,8 @@ extension NodeContext {
         return capacity.refusal
     }
 
-    /// The same for the first of the groups that this node leads in which it refuses them. A tenant's full memory
-    /// is reported with the tenant instead.
+    /// Why this node refuses commands that add data, for the first group that it leads and refuses them in. A tenant
+    /// whose memory is full is reported with the tenant instead.
     public func growthRefusal(asLeaderOf replicas: borrowing LocalReplicas) -> GrowthRefusal? {
         for group in replicas.ids.data where replicas[group].isLeader {
             guard let refusal = growthRefusal(in: group) else { continue }

@@ -17,7 +17,7 @@ public struct CommandLog: ~Copyable {
     public struct Phases {
         /// Until the write of this node's WAL began.
         public var queue = Interval.seconds(0)
-        /// That write, with its fsync.
+        /// The write to this node's WAL, including its fsync.
         public var sync = Interval.seconds(0)
         /// Waiting for other nodes beyond that: the majority, or the leader's reply.
         public var replication = Interval.seconds(0)
@@ -173,7 +173,7 @@ public struct CommandLog: ~Copyable {
         for at in 0..<min(request.count, argumentsMax) { abbreviate(request[at], into: &bytes) }
     }
 
-    /// The same for arguments in the form of the log.
+    /// Abbreviates arguments that are encoded as in a log entry.
     public static func abbreviate(encoded: Span<UInt8>, into bytes: inout ByteBuffer) {
         var reader = ByteReader(encoded)
         do throws(DecodeError) {
@@ -185,7 +185,8 @@ public struct CommandLog: ~Copyable {
         } catch { invariantFailed("a queued command cannot be read") }
     }
 
-    /// The same for a command of which only names are known: its own, and those of a transaction's commands.
+    /// Abbreviates a command whose arguments are unknown, as its name followed by the names of a transaction's
+    /// commands.
     public static func abbreviate(
         _ command: UInt16, executing: [UInt16], into bytes: inout ByteBuffer
     ) {

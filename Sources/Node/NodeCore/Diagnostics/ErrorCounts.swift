@@ -85,7 +85,7 @@ public struct ErrorCounts {
     }
 }
 
-/// The outcome of a command, judged by its reply.
+/// The outcome of a command, classified by its reply.
 public enum ReplyKind: Equatable {
     case success
     /// Executed with an error, or it is unknown whether it was executed.

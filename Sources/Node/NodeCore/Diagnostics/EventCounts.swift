@@ -2,7 +2,7 @@
 public struct EventCounts {
     public enum Event: Int, CaseIterable {
         case connectionsReceived, connectionsRejected
-        /// Failed logins, and commands that were denied for the command, a key or a channel.
+        /// Failed authentication attempts, and commands that were denied for the command, a key or a channel.
         case deniedLogins, deniedCommands, deniedKeys, deniedChannels
         /// Clients that were closed because clients as a whole used too much memory.
         case clientsEvicted
@@ -24,7 +24,7 @@ public struct EventCounts {
         case routesRestarted
         /// Commands that reached a group after their keys had moved to another group.
         case movedCommands
-        /// Turns whose reads were discarded because the lease had ended.
+        /// Turns whose reads were discarded because the lease had expired.
         case leaseReadsTakenBack
         /// Reads that this node was to serve locally as a follower.
         case followerReads, staleReads

@@ -61,7 +61,7 @@ public struct HostFacts: Sendable {
     public var auditLinesLost = 0
     /// WAL sync latencies.
     public var syncTimes = LatencyHistogram()
-    /// Processor time in microseconds.
+    /// CPU time in microseconds.
     public var userTime: Int64 = 0
     public var systemTime: Int64 = 0
 

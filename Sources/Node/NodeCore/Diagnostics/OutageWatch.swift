@@ -6,7 +6,7 @@ struct OutageWatch {
     /// For this long after its start, a node expects to lack peers and leaders that it has not seen yet.
     private static let startTime = Interval.seconds(10)
 
-    /// Nil for peers that were not judged yet.
+    /// Nil for peers that have not been classified yet.
     private var isReached: [NodeID: Bool] = [:]
     private var hasStarted = false
     private var isAvailable: Bool?

@@ -6,14 +6,14 @@ public import WAL
 ///
 /// - `identity`: the first record of a directory. It names the node that owns the directory, and
 ///   holds the store id: the random number that tells a lost directory from its replacement. It
-///   also holds `Hello.floatBits`: another kind of processor might replay the log to results that
+///   also holds `Hello.floatBits`: another CPU architecture might replay the log to results that
 ///   differ from the replies clients received.
 /// - `boot`: one per start of the process; it names the origin of commands. It holds `appendfsync`
 ///   and the machine's boot id, so that a later start knows whether unsynced entries may be lost,
 ///   and whether some already were before this start. It is written again once the node has caught
 ///   up. `boot` and `stopped` list the processes of the latest starts, this one's first. From this
 ///   list a peer recognizes a directory that was restored from an older copy.
-/// - `stopped`: the process ended cleanly with everything synced. It replaces the process's `boot`.
+/// - `stopped`: the process exited cleanly with everything synced. It replaces the process's `boot`.
 ///   A node that may lack entries does not write it, because that fact would be lost.
 /// - `promised`: the longest promise, in milliseconds, that this node may have given and that may
 ///   still be in force. The previous start may have had a longer `election-timeout` than the next

@@ -12,7 +12,7 @@ public import PeerProtocol
 ///
 /// These copies are not detected:
 ///
-/// - one that was made while that very process ran, and is started after the process has ended: it
+/// - one that was made while that very process ran, and is started after the process has exited: it
 ///   knows the start;
 /// - one that first meets a member that has never seen the start which the copy lacks;
 /// - one that was started unseen more than `Hello.earlierStartsMax` times: a hello does not reach

@@ -2,7 +2,7 @@
 public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The directory belongs to another node.
     case foreignDirectory(node: String, configured: String)
-    /// The directory was made on another kind of processor, which computes INCRBYFLOAT differently.
+    /// The directory was made on another CPU architecture, which computes INCRBYFLOAT differently.
     case otherProcessor
     /// The `user` lines or `aclfile` are invalid.
     case users(String)

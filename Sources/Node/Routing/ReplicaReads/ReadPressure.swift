@@ -2,7 +2,7 @@ internal import Bytes
 
 /// Tells whether a group is busy with this node's reads, by how many of them queue behind another client's.
 ///
-/// The share of arrivals that find a server occupied is its utilization. Unlike processor time, it means the same on a
+/// The share of arrivals that find a server occupied is its utilization. Unlike CPU time, it means the same on a
 /// fraction of a core, and a lone client cannot raise it. A group becomes busy above a half, and stays so down to an eighth,
 /// so that the relief by its followers does not end that relief.
 struct ReadPressure {

@@ -8,7 +8,7 @@ public import NodeCore
 public import RESP
 internal import Settings
 
-/// Logins, and the limits of clients that have none.
+/// Authentication, and the limits on unauthenticated clients.
 extension Clients {
     /// Logs a new connection in as the user that its verified certificate names, if that user exists and is enabled.
     public mutating func logIn(
@@ -101,8 +101,8 @@ extension Clients {
     ///     GRANT password                 All nodes accept this password for the connection's user, for a minute.
     ///     USERS                          A value that changes whenever a permission may have been revoked; -1 beyond
     ///                                    `acl-max-staleness`.
-    ///     TOKEN                          A `LoginToken` for a connection that has logged in with a password.
-    ///     BEARER token                   Logs in with it, and renews it: [user, remaining milliseconds].
+    ///     TOKEN                          A `LoginToken` for a connection that has authenticated with a password.
+    ///     BEARER token                   Authenticates with it, and renews it: [user, remaining milliseconds].
     ///
     /// Features add subcommands with `NodeService.serveFrontEnd`.
     public mutating func proxy(

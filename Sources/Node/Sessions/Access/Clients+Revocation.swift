@@ -103,7 +103,7 @@ extension Clients {
 
     /// Closes a connection after the replies that it has. A client that is changing the users gets that reply first.
     ///
-    /// - Parameter mayDrain: whether it also gets the replies to its writes in flight. A stream would go on meanwhile.
+    /// - Parameter mayDrain: whether it also gets the replies to its writes in flight. A stream would continue meanwhile.
     private mutating func revoke(_ index: Int, mayDrain: Bool = false, _ context: inout NodeContext)
     {
         guard !sessions[index].isClosing else { return }

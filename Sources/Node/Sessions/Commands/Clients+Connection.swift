@@ -88,7 +88,7 @@ extension Clients {
     }
 
     public mutating func reset(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
-        // The export would go on without its login.
+        // The export would continue without its login.
         guard !sessions[index].migration.isReplica else {
             return reply(index, "ERR can only reset normal client connections", &context)
         }

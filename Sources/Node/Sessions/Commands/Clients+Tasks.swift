@@ -87,7 +87,7 @@ extension Clients {
         let site: CallSite = sessions[index].pipeline.completing != nil ? .multi : .toplevel
         let seed = context.random.next()
         let step = run(index, make(seed), &router, &context)
-        // A task that goes on was refused on outdated information, and checks again.
+        // A task that continues was refused on outdated information, and checks again.
         if let pattern = service.takeDeniedPattern(), case .done? = step {
             dispatcher.note(Denial(.key, pattern), at: site, of: &sessions[index], &context)
         }

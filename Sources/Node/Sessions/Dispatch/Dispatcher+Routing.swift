@@ -106,7 +106,7 @@ extension Dispatcher {
             &context)
     }
 
-    /// Holds a command until this node can route it, and refuses it if that takes too long or the node is no member.
+    /// Holds a command until this node can route it, and refuses it if that takes too long or the node is not a member.
     /// Returns nil if it may proceed.
     @inline(__always)
     private mutating func awaitCluster(

@@ -5,7 +5,7 @@ internal import NodeCore
 internal import RESP
 internal import Slots
 
-/// One measurement of HOTKEYS: the traffic and the processor time that this node's clients cause, by key.
+/// One measurement of HOTKEYS: the traffic and the CPU time that this node's clients cause, by key.
 ///
 /// The engine reads no clock between commands, so each call counts with its command's mean time in `CommandStatistics`.
 /// A cost is divided evenly among the command's keys.

@@ -8,7 +8,7 @@ struct KeyProfileOptions {
     /// How many keys are reported.
     private(set) var count = 10
     private(set) var seconds: Int?
-    /// One in so many commands is sampled.
+    /// One in this many commands is sampled.
     private(set) var ratio = 1
     /// Nil for all.
     private(set) var slots: Set<Int>?

@@ -35,7 +35,7 @@ struct ReadConsistency {
         )
     }
 
-    /// The same for a replica on another node.
+    /// How fresh a replica on another node must be to serve this connection's next read.
     mutating func remoteDemand(now: Instant) -> ReadDemand {
         _ = demand(now: now)
         let bound: Interval? = if case .bounded(let bound) = level { bound } else { nil }

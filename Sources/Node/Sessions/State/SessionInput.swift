@@ -9,11 +9,11 @@ struct SessionInput: ~Copyable {
     var parser: RequestParser
     /// Whether `parser` holds a complete request that could not be executed yet.
     var isParsed = false
-    /// That request waits for the end of CLIENT PAUSE.
+    /// Whether the parsed request is waiting for CLIENT PAUSE to end.
     var isPostponed = false
     /// When the current pause first held a command. Clients resume in this order.
     var postponedAt = Instant.distantFuture
-    /// That request waits for the `LoopShare`.
+    /// Whether the parsed request is waiting for the `LoopShare`.
     var awaitsLoop = false
     var search = WriteSearch()
     /// The client has closed its side. It gets the replies to what it sent, then the connection

@@ -88,7 +88,7 @@ public struct SessionTable: ~Copyable {
         flushing.append(slots[index].id)
     }
 
-    /// Ends the connection once its output is written.
+    /// Closes the connection once its output is written.
     mutating func closeAfterFlush(_ index: Int) {
         slots[index].isClosing = true
         markFlushing(index)

@@ -114,7 +114,7 @@ public final class TransactionQueue {
         return body(decoder.request(over: command.span), spec)
     }
 
-    /// The same for all commands that EXEC has not refused, in order.
+    /// Calls `body` with each queued command that EXEC has not refused, in order.
     func forEachRequest(_ body: (Request, CommandSpec) -> Void) {
         for position in commands.indices where refusals[position] == nil {
             withRequest(at: position, body)

@@ -11,7 +11,7 @@ struct WaitingSessions: ~Copyable {
     private var blocked = RetryList(every: EngineLimits.blockedRetryInterval)
     /// Sessions whose commands wait until the client has read more output.
     private var held = RetryList(every: EngineLimits.heldOutputTime)
-    /// Those of the blocked sessions that wait for cold values.
+    /// The blocked sessions that wait for cold values.
     private var loading: [SessionID] = []
     /// Sessions whose reads wait for the `LoopShare`, in the order of their arrival.
     private var yielding: [SessionID] = []

@@ -88,7 +88,7 @@ struct BackupTool: Sendable {
         defer { renewal?.cancel() }
         let user = String(decoding: pair.user, as: UTF8.self)
         if let secret {
-            // The program logs in to every node, and the others know nothing of the caller's token or certificate.
+            // The program authenticates to every node, and the others know nothing of the caller's token or certificate.
             let password = (0..<4).map { _ in hexadecimal(.random(in: 0 ... .max)) }.joined()
             let grant = Command("SKEIN.PROXY", secret, "GRANT", password)
             try await pair.node.command(grant)

@@ -16,7 +16,7 @@ struct ConsoleLogins: Sendable {
         [[UInt8]: (login: Login, end: ContinuousClock.Instant)]
     >([:])
 
-    /// Whether a bearer token has the form of these, and so is no password.
+    /// Whether a bearer token has the form of these, and so is not a password.
     static func isToken(_ text: [UInt8]) -> Bool { text.starts(with: prefix.utf8) }
 
     /// Call after a node has accepted the password.

@@ -5,7 +5,7 @@ struct TenantSummary: Sendable {
     let name: String
     /// `HOST:PORT` of each node that is configured to serve it.
     private(set) var endpoints: [String] = []
-    /// Those of them on which the node does not listen.
+    /// The endpoints on which the node is not listening.
     private var closedEndpoints: [String] = []
     /// The sum over all nodes.
     private(set) var watchers = 0
@@ -84,7 +84,7 @@ struct TenantSummary: Sendable {
                 + ["revision", "keys", "bytes", "quota", "leases"].map { ($0, JSON(replica[$0])) })
     }
 
-    /// The same with the numbers of a linearizable read, and with the state and the retention.
+    /// The summary as JSON, with the numbers from a linearizable read, the tenant's state and its retention.
     func json(with status: TenantStatus) -> JSON {
         var current = self
         current.replica = status.fields.fields.compactMapValues { Int($0) }

@@ -64,7 +64,7 @@ public struct Catalog: Equatable, Sendable {
         return next
     }
 
-    /// The same in place. After an error the catalog must be discarded.
+    /// Applies a change in place. After an error the catalog must be discarded.
     public mutating func apply(_ change: CatalogChange) throws(ArchiveError) {
         guard promotion == nil else {
             throw .refused("the archive has ended, because a standby was promoted")

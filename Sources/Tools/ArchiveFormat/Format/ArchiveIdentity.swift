@@ -10,10 +10,10 @@ public struct ArchiveIdentity: Equatable, Sendable {
     private static let format = 1
 
     #if arch(x86_64)
-    /// This processor's. Entries are commands, and those on `long double` numbers give other results elsewhere.
+    /// This machine's CPU architecture. Entries are commands, and those on `long double` numbers give other results elsewhere.
     public static let architecture = "x86_64"
     #else
-    /// This processor's.
+    /// This machine's CPU architecture.
     public static let architecture = "aarch64"
     #endif
 
@@ -21,7 +21,7 @@ public struct ArchiveIdentity: Equatable, Sendable {
     private var id: [UInt8]
     /// The id of the only cluster that may write here, in hexadecimal.
     public private(set) var cluster: String
-    /// That of the first archiver's processor.
+    /// The CPU architecture of the first archiver.
     public private(set) var architecture: String
     /// The archive's key, sealed with each of the operator's keys.
     private var wrappedKeys: [[UInt8]] = []

@@ -100,7 +100,7 @@ public final class Archiver: Sendable {
         state = Monitor(State(progress: progress))
     }
 
-    /// Runs until the process ends. Throws only if it cannot start its threads.
+    /// Runs until the process exits. Throws only if it cannot start its threads.
     public func run() throws -> Never {
         for duty in Duty.allCases {
             try Thread(name: duty.rawValue) { [self] in
@@ -177,7 +177,7 @@ public final class Archiver: Sendable {
 
     // MARK: Reports
 
-    /// Records whether a duty's last step has failed. Losing the archive to another archiver is no failure.
+    /// Records whether a duty's last step has failed. Losing the archive to another archiver is not a failure.
     func note(_ error: (any Error)?, in duty: Duty) {
         let now = environment.runtime.now
         state.withLock { state in

@@ -44,7 +44,7 @@ struct ScheduledVerification: ArchiverTask {
                 record.succeeded = time
             }
         } catch ArchiveError.storage(_) {
-            // That says nothing about the archive, and must not leave a warning until the next attempt.
+            // A storage error says nothing about the archive, and must not leave a warning until the next attempt.
             return false
         } catch { record.problem = "verification did not finish: \(error)" }
         try writer.commit(.verify(record))

@@ -29,7 +29,7 @@ struct Scrubber: ArchiverTask {
     }
 
     static let roundMilliseconds: Int64 = 10_000
-    /// A listing takes one request for so many objects, and each request delays the next listing by a round.
+    /// A listing takes one request for this many objects, and each request delays the next listing by a round.
     private static let objectsPerRequest = 1000
 
     private let writer: ArchiveWriter

@@ -197,7 +197,7 @@ final class EtcdImport {
         return differing
     }
 
-    /// The same for one range.
+    /// Makes the tenant's keys in one range equal to `pairs`. Returns the number of keys that differed.
     private func replace(
         from start: [UInt8], to end: [UInt8], with pairs: [EtcdPair], at revision: Int
     ) throws -> Int {
@@ -334,7 +334,7 @@ final class EtcdImport {
     /// Returns the leases; nil if the source has changed a key or granted a lease within `quietSeconds`.
     private func copyLeasesIfQuiet() throws -> [Int: Int]? {
         let before = try source.leases()
-        // Leases go on expiring without clients, so a long comparison need not have been quiet.
+        // Leases continue expiring without clients, so a long comparison need not have been quiet.
         try catchUp()
         sleep(Self.quietSeconds)
         let leases = try source.leases(known: before)

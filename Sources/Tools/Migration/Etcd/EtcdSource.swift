@@ -55,7 +55,7 @@ final class EtcdSource {
         location.host.contains(":") ? "[\(location.host)]:\(port)" : "\(location.host):\(port)"
     }
 
-    /// Ends the watch. The next request connects and logs in again.
+    /// Ends the watch. The next request connects and authenticates again.
     func disconnect() {
         requests = nil
         watch = nil
@@ -173,7 +173,7 @@ final class EtcdSource {
         return leases
     }
 
-    /// The next message of the watch on all keys; nil if there is none within so many milliseconds.
+    /// The next message of the watch on all keys; nil if there is none within this many milliseconds.
     ///
     /// - Parameter revision: where to begin if no watch is open.
     func changes(after revision: Int, within milliseconds: Int32) throws -> Changes? {
@@ -194,7 +194,7 @@ final class EtcdSource {
     }
 
     private func openWatch(from start: Int) throws -> HTTPConnection {
-        // Logs in, and makes sure that the events continue the same history.
+        // Authenticates, and makes sure that the events continue the same history.
         _ = try revision()
         let stream = try connect()
         let request: JSON = [

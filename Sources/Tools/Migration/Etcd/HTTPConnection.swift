@@ -46,7 +46,7 @@ final class HTTPConnection {
         return Array(exchange(&content, with: []))
     }
 
-    /// The next line of a streamed body; nil if none begins within so many milliseconds.
+    /// The next line of a streamed body; nil if none begins within this many milliseconds.
     func bodyLine(within milliseconds: Int32) throws -> [UInt8]? {
         guard !content.isEmpty || !input.isEmpty || socket.isReadable(within: milliseconds) else {
             return nil

@@ -154,7 +154,7 @@ public final class TenantImport {
         let command = words("SKEIN.ETCD", subcommand, tenant) + arguments
         return try cluster.retrying { node in
             var reply = try node.call(all: [command])[0]
-            // Discarding earlier contents takes a moment, which is no outage.
+            // Discarding earlier contents takes a moment, which is not an outage.
             for _ in 0..<200 where reply.errorText?.hasPrefix("TRYAGAIN") == true {
                 usleep(50_000)
                 reply = try node.call(all: [command])[0]

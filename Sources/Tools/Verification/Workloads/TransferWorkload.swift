@@ -79,13 +79,13 @@ public final class TransferWorkload: PrefixedWorkload {
     }
 
     /// A missing permission has stopped the call with this token halfway, which is no fault of the server. If it is a
-    /// transfer, its two accounts are not judged.
+    /// transfer, its two accounts are not checked.
     public func excuse(_ token: Int) {
         let item = journal.items[token]
         if item.entry.call == .increment { excused.insert(item.object) }
     }
 
-    /// Nil if the reply is no balance, or two that do not add up.
+    /// Nil if the reply is not a balance, or two that do not add up.
     private static func transfers(in reply: ParsedReply) -> Int64? {
         func balance(_ reply: ParsedReply) -> Int64? {
             if reply == .null { return 0 }

@@ -36,7 +36,7 @@ public struct Call: Sendable {
     public var token: Int
     /// Commands that are sent right before it, and whose replies do not matter: MULTI.
     public var behind: [ClientCommand]
-    /// The same for commands right after it.
+    /// Commands that are sent right after it, and whose replies do not matter.
     public var ahead: [ClientCommand]
 
     public init(
@@ -65,10 +65,10 @@ public struct Violation: Equatable, Sendable, CustomStringConvertible {
     public var description: String { "\(checker): \(text)" }
 }
 
-/// What clients do, and how to judge the replies afterwards.
+/// What clients do, and how to check the replies afterwards.
 ///
 /// `step` makes calls, `finish` receives their outcomes, `finalRead` reads every object once the
-/// cluster has recovered, and `check` judges the history. All client sessions share one workload.
+/// cluster has recovered, and `check` verifies the history. All client sessions share one workload.
 public protocol Workload: AnyObject {
     var name: String { get }
 
@@ -78,7 +78,7 @@ public protocol Workload: AnyObject {
     /// The call with this token ended.
     func finish(_ token: Int, _ outcome: Outcome, now: Moment)
 
-    /// Acknowledged writes may be lost from now on, so later calls are judged on their own.
+    /// Acknowledged writes may be lost from now on, so later calls are checked on their own.
     func beginAnew()
 
     /// The cluster restarted its clock from the wall clocks, because no member knew the time. The

@@ -40,13 +40,13 @@ public struct PathBudget {
     /// Charges for finding one of `count` children, which scans at most one packed run of them.
     mutating func spend(searching count: Int) throws(PathError) { try spend(min(count, 2048) / 4) }
 
-    /// The same for one of `count` members, whose names may all begin like the wanted one.
+    /// Charges for finding one of `count` members, whose names may all share a prefix with the wanted name.
     mutating func spend(searching count: Int, nameBytes: Int) throws(PathError) {
         try spend(bytes: nameBytes + min(count * (nameBytes + 6), 2048))
         try spend(Self.units(comparingName: nameBytes, among: count))
     }
 
-    /// The further units for finding a name of so many bytes among `count` members. A long name has a page of its own,
+    /// The further units for finding a name of this many bytes among `count` members. A long name has a page of its own,
     /// so an object without an index can have one in every ten of its bytes.
     public static func units(comparingName bytes: Int, among count: Int) -> Int {
         guard Packed.longHeaderBytes + bytes > Overflow.packedBytesMax else { return 0 }
@@ -59,7 +59,7 @@ public struct PathBudget {
         position < Overflow.packedBytesMax ? max(16, position / 12) : 16
     }
 
-    /// The same for all of its levels.
+    /// The units for reaching a location, summed over all of its levels.
     public static func units(reaching location: [Int]) -> Int {
         location.reduce(0) { $0 + units(reaching: $1) }
     }

@@ -10,7 +10,7 @@ public struct JSONSize: Equatable, Sendable {
     public var depth = 0
     /// The members of all its objects.
     public var members = 0
-    /// Those in objects that are large enough for an index.
+    /// The members of objects that are large enough to have an index.
     public var indexedMembers = 0
 
     public init() {}

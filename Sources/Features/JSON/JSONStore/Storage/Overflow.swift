@@ -127,7 +127,7 @@ struct Overflow: ~Copyable {
         for value in values where value.tag >= Packed.Tag.short { release(value) }
     }
 
-    /// The same for items of a leaf of `container`.
+    /// Releases the items in a leaf of `container`, and removes their index entries.
     mutating func release(itemsOf leaf: Page, of container: Page.ID) {
         var rest = leaf.items
         while leaf.kind == .members, let position = rest.next() {

@@ -39,7 +39,7 @@ public enum JSONParser {
         throw TextError(message: "ERR \(reason) at line \(line) column \(column)")
     }
 
-    /// The same with the largest budget.
+    /// Parses one JSON value into `builder`, with the largest budget.
     public static func parse(_ text: Span<UInt8>, into builder: inout JSONBuilder) throws(TextError)
     {
         var budget = ParseBudget()
@@ -58,7 +58,7 @@ public enum CBORParser {
         }
     }
 
-    /// The same with the largest budget.
+    /// Parses one CBOR value into `builder`, with the largest budget.
     public static func parse(_ bytes: Span<UInt8>, into builder: inout JSONBuilder)
         throws(TextError)
     {

@@ -2,7 +2,7 @@ public import Bytes
 
 /// Prints one value as RedisJSON does. It is either a node, or containers that the caller opens around nodes.
 public struct JSONPrinter {
-    /// Compact text takes at most so many times the bytes of a packed value: `false,` and `\u0000` are one byte each.
+    /// Compact text takes at most this many times the bytes of a packed value: `false,` and `\u0000` are one byte each.
     public static let expansionMax = 6
 
     private let indent: [UInt8]

@@ -20,7 +20,7 @@ public struct IndexCatalog: StatePart {
     public private(set) var version: UInt64 = 0
     /// Ascending by id.
     public private(set) var entries: [Entry] = []
-    /// Those of the entries. Comparing it with an earlier copy takes constant time if nothing has changed.
+    /// The ids of `entries`. Comparing the array with an earlier copy takes constant time if nothing has changed.
     private(set) var ids: [UInt64] = []
     /// The name of each alias's index.
     private var aliases: [[UInt8]: [UInt8]] = [:]

@@ -10,7 +10,7 @@ struct Matcher {
     let segment: Segment
     let computesScores: Bool
 
-    /// Those of the candidates that match. They must be live.
+    /// Returns the candidates that match the clause. All candidates must be live.
     func evaluate(_ clause: Clause, among candidates: DocumentSet, _ work: inout Work)
         throws(SearchError) -> Matches
     {

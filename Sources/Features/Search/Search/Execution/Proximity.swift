@@ -12,7 +12,7 @@ struct Proximity: Equatable {
 
     private typealias Use = (word: Int, leaf: Int)
 
-    /// Those of the candidates that meet the condition.
+    /// Returns the candidates that meet the proximity condition.
     func filter(
         _ candidates: DocumentSet, in segment: Segment, leaves: [TextLeaf], _ work: inout Work
     ) throws(SearchError) -> DocumentSet {

@@ -6,7 +6,7 @@ extension Function {
     /// The longest result of `timefmt`.
     private static let formattedBytesMax = 1024
 
-    /// Null if an argument is no date, or does not have the format.
+    /// Null if an argument is not a date, or does not have the format.
     func applyToDate(_ arguments: [Value]) -> Value {
         let format = (arguments.count > 1 ? arguments[1].text ?? [] : Self.defaultFormat) + [0]
         if self == .parsetime {

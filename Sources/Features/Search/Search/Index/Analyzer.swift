@@ -4,7 +4,7 @@ internal import Bytes
 struct Analyzer: ~Copyable {
     /// Shorter words are not stemmed, as in Redis.
     private static let stemmedBytesMin = 4
-    /// A sort key has at most so many bytes of its value.
+    /// A sort key has at most this many bytes of its value.
     private static let sortKeyBytesMax = 1024
 
     private let attributes: [Attribute]

@@ -51,7 +51,7 @@ public struct Place {
         min(steps - 1, max(0, ((degrees + limit) / (2 * limit) * steps).rounded(.down)))
     }
 
-    /// The `packed` values of all places within so many metres, and of others at their latitudes.
+    /// The `packed` values of all places within this many metres, and of others at their latitudes.
     func band(within metres: Double) -> ClosedRange<Double> {
         let degrees = metres / Self.earthRadius * 180 / .pi
         let (south, north) = (

@@ -102,8 +102,8 @@ struct VectorQuery {
         return stored.isEmpty ? nil : space.distance(from: vector.span, toNearestOf: stored.span)
     }
 
-    /// The same for those of the documents that have a vector. The time goes into cache misses, so each vector is
-    /// prefetched while the one before it is compared.
+    /// The distances to the documents that have a vector. Cache misses dominate the cost, so each vector is prefetched
+    /// while the previous one is compared.
     func distances(to documents: DocumentSet, in segment: borrowing Segment)
         -> [(document: Int, distance: Double)]
     {
@@ -130,7 +130,7 @@ struct VectorQuery {
         }
     }
 
-    /// The work of comparing it with so many documents of a segment.
+    /// The work of comparing it with this many documents of a segment.
     func work(for count: Int, in segment: borrowing Segment) -> Int {
         count * (30 + max(vector.count, segment.vectorBytes / max(1, segment.liveCount)) / 6)
     }

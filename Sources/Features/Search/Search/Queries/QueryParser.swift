@@ -63,7 +63,7 @@ struct QueryParser: ~Copyable {
         if isFilter { try parseNearest() }
         scanner.skipBlanks()
         guard scanner.isAtEnd else { throw scanner.syntaxError }
-        // As in Redis, a filter that has only stopwords is no filter.
+        // As in Redis, a filter that has only stopwords is ignored.
         return clause ?? (isFilter ? .all : .nothing)
     }
 

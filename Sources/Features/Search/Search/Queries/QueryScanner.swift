@@ -39,7 +39,7 @@ public struct QueryScanner {
         return true
     }
 
-    /// The same after any blanks.
+    /// Skips any blanks, and then moves past the literal if it comes next.
     public mutating func take(_ literal: String) -> Bool {
         skipBlanks()
         return takeAdjacent(literal)

@@ -38,7 +38,7 @@ public struct Selection {
     public var isTyped = false
     /// Whether a node of cluster version 6 has sent it, which knows neither `Value.null` nor `Value.matches`.
     private(set) var isFromVersion6 = false
-    /// Those of the whole index, if the plan `needsStatistics`.
+    /// The statistics of the entire index, if the plan `needsStatistics`.
     public var statistics = Statistics()
 
     public init(query: [UInt8]) { self.query = query }

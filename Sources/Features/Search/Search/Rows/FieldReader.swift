@@ -26,7 +26,7 @@ struct FieldReader {
     enum Form {
         /// A JSON boolean is 1 or 0, and an array or object is its text.
         case plain
-        /// The same, but an array stands for its first element.
+        /// Like `plain`, but an array is replaced by its first element.
         case firstElement
         /// What Redis keeps for a SORTABLE field: the first value that is not null, with a boolean as a word, and in lower case
         /// unless the field `sortsVerbatim`.

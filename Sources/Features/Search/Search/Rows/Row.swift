@@ -84,7 +84,7 @@ extension Row {
     }
 }
 
-/// The first so many rows by `Row.rank`. Ties are broken by key, so the result does not depend on the order of arrival.
+/// The top N rows by `Row.rank`. Ties are broken by key, so the result does not depend on the order of arrival.
 public struct BestRows {
     private struct Ranked: Comparable {
         let row: Row

@@ -85,7 +85,7 @@ public enum Value {
         }
     }
 
-    /// The same in either direction, but a missing value always comes last.
+    /// Compares two values in ascending or descending order. A missing value always comes last.
     public func compare(to other: Value, isDescending: Bool) -> Int {
         isDescending && !isMissing && !other.isMissing
             ? other.compare(to: self) : compare(to: other)
