@@ -1,30 +1,31 @@
 /// Disjoint sets of nodes. All replicas of a group are in one set, so a node replicates with few peers, and in large
 /// batches, however many nodes there are (Cidon et al., "Copysets", 2013).
 ///
-/// A *team* is the nodes that hold a group together. A set of `replication-factor` nodes is one team. Nodes that are
-/// too few for another set join one, which then has overlapping teams. Without hosts and zones they form a ring:
+/// A *replica set* is the nodes that hold a group together. A copyset of `replication-factor` nodes is one replica set.
+/// Leftover nodes join an existing copyset, which then has overlapping replica sets.
+/// Without hosts and zones they form a ring:
 ///
 ///     1 2 3 | 4 5 6 7 8        123 | 456 458 478 567 678
 ///
-/// 1. Every team is as safe as the cluster's nodes allow (`TeamRules`).
-/// 2. A set keeps its nodes for as long as it can, and a spare node takes the place of one that goes.
+/// 1. Every replica set is as safe as the cluster's nodes allow (`ReplicaSetRules`).
+/// 2. A copyset keeps its nodes for as long as it can, and a spare node takes the place of one that goes.
 /// 3. Forming the sets again from their result changes nothing.
 ///
 /// Each placement policy has sets of its own. Only those of the cluster's policy are logged; the others start from them.
 public struct Copysets: Sendable {
     /// Nodes that hold groups together.
-    public struct Team: Equatable, Sendable {
+    public struct ReplicaSet: Equatable, Sendable {
         /// Ascending.
         public let nodes: [UInt16]
-        /// The team's busiest node is in this many teams. So the team gets that fraction of a whole set's data.
+        /// The number of replica sets that its busiest node belongs to. It gets that fraction of a full copyset's data.
         public let divisor: Int
     }
 
-    /// Each begins with one team, which its leftover nodes follow.
+    /// The copysets. Each lists one replica set, followed by its leftover nodes.
     public let sets: [[UInt16]]
-    /// In the order of the sets.
-    public let teams: [Team]
-    private let rules: TeamRules
+    /// In the order of the copysets.
+    public let replicaSets: [ReplicaSet]
+    private let rules: ReplicaSetRules
 
     /// The sets that the map's nodes should form now. `map.layout` follows with the next entry.
     public init(_ map: ClusterMap) { self.init(map, under: map.policies.base) }
@@ -52,7 +53,7 @@ public struct Copysets: Sendable {
         regions: RegionRules = RegionRules()
     ) {
         let holders = holders.filter { regions.allows($0.region) }
-        let rules = TeamRules(holders, replicationFactor: replicationFactor, regions: regions)
+        let rules = ReplicaSetRules(holders, replicationFactor: replicationFactor, regions: regions)
         var unseen = Set(holders.map(\.id))
         let nodes = (former.joined() + holders.map(\.id)).filter { unseen.remove($0) != nil }
         var kept = Self.mend(former, with: nodes, rules)
@@ -64,19 +65,19 @@ public struct Copysets: Sendable {
         }
         self.rules = rules
         sets = Self.addingLeftovers(to: cores, from: nodes)
-        teams = sets.flatMap { Self.teams(of: $0, rules) }
+        replicaSets = sets.flatMap { Self.replicaSets(of: $0, rules) }
     }
 
-    /// The position of a node's set, from 1; 0 if the node is in no team.
+    /// The position of a node's copyset, from 1; 0 if the node is in no replica set.
     public func number(of node: UInt16) -> Int {
-        guard teams.contains(where: { $0.nodes.contains(node) }) else { return 0 }
+        guard replicaSets.contains(where: { $0.nodes.contains(node) }) else { return 0 }
         return sets.firstIndex { $0.contains(node) }.map { $0 + 1 } ?? 0
     }
 
     /// How many more nodes, on suitable hosts and in suitable zones, make another set. It is 0 while a witness holds
     /// groups, since a new node may take its place instead.
     public var nodesUntilNext: Int {
-        guard !teams.contains(where: { $0.nodes.contains(where: rules.isWitness) }) else {
+        guard !replicaSets.contains(where: { $0.nodes.contains(where: rules.isWitness) }) else {
             return 0
         }
         let size = rules.replicationFactor
@@ -86,31 +87,31 @@ public struct Copysets: Sendable {
         return max(1, size - rules.usableTogether(sets.flatMap { $0.dropFirst(size) }))
     }
 
-    /// The first teams of the former sets, as far as they are sound or spare nodes make them so.
-    private static func mend(_ former: [[UInt16]], with nodes: [UInt16], _ rules: TeamRules)
+    /// The first replica sets of the former copysets, as far as they are sound or spare nodes make them so.
+    private static func mend(_ former: [[UInt16]], with nodes: [UInt16], _ rules: ReplicaSetRules)
         -> [[UInt16]]
     {
         var spare = Set(nodes)
         let cores = former.map { $0.prefix(rules.width).filter { spare.remove($0) != nil } }
         return cores.compactMap { core in
             if rules.isSound(core) { return core }
-            let team = rules.pick(from: core + nodes.filter(spare.contains))
+            let replicaSet = rules.pick(from: core + nodes.filter(spare.contains))
             spare.formUnion(core)
-            guard rules.isSound(team) else { return nil }
-            spare.subtract(team)
-            return team
+            guard rules.isSound(replicaSet) else { return nil }
+            spare.subtract(replicaSet)
+            return replicaSet
         }
     }
 
-    /// `kept`, and as many more disjoint teams as the other nodes make.
-    private static func deal(_ nodes: [UInt16], beside kept: [[UInt16]], _ rules: TeamRules)
+    /// `kept`, and as many more disjoint replica sets as the other nodes make.
+    private static func deal(_ nodes: [UInt16], beside kept: [[UInt16]], _ rules: ReplicaSetRules)
         -> [[UInt16]]
     {
         var cores = kept
         var rest = Set(nodes).subtracting(kept.joined()).sorted()
-        while let team = rules.soundTeam(from: rest) {
-            cores.append(team)
-            rest.removeAll(where: team.contains)
+        while let replicaSet = rules.soundReplicaSet(from: rest) {
+            cores.append(replicaSet)
+            rest.removeAll(where: replicaSet.contains)
         }
         return cores
     }
@@ -127,18 +128,20 @@ public struct Copysets: Sendable {
     }
 
     /// Takes the least used nodes again and again, which goes around the ring as far as the rules allow.
-    private static func teams(of set: [UInt16], _ rules: TeamRules) -> [Team] {
-        var teams = [set.prefix(rules.width).sorted()]
-        var uses = Dictionary(uniqueKeysWithValues: teams[0].map { ($0, 1) })
+    private static func replicaSets(of set: [UInt16], _ rules: ReplicaSetRules) -> [ReplicaSet] {
+        var replicaSets = [set.prefix(rules.width).sorted()]
+        var uses = Dictionary(uniqueKeysWithValues: replicaSets[0].map { ($0, 1) })
         for _ in set.dropFirst() where set.count > rules.width {
-            let team = rules.pick(from: set.sorted { uses[$0] ?? 0 < uses[$1] ?? 0 }).sorted()
-            for node in team { uses[node, default: 0] += 1 }
-            if rules.isSound(team), !teams.contains(team) { teams.append(team) }
+            let replicaSet = rules.pick(from: set.sorted { uses[$0] ?? 0 < uses[$1] ?? 0 }).sorted()
+            for node in replicaSet { uses[node, default: 0] += 1 }
+            if rules.isSound(replicaSet), !replicaSets.contains(replicaSet) {
+                replicaSets.append(replicaSet)
+            }
         }
         let memberships = set.filter { !rules.isWitness($0) }.map { node in
-            teams.count { $0.contains(node) }
+            replicaSets.count { $0.contains(node) }
         }
-        return teams.sorted { $0.lexicographicallyPrecedes($1) }
-            .map { Team(nodes: $0, divisor: memberships.max() ?? 1) }
+        return replicaSets.sorted { $0.lexicographicallyPrecedes($1) }
+            .map { ReplicaSet(nodes: $0, divisor: memberships.max() ?? 1) }
     }
 }

@@ -8,7 +8,7 @@ public import Slots
 public enum NodeChange: Equatable, Sendable {
     /// A node with an unknown store id joins under the next node id. For a known store id, only the
     /// node's address changes.
-    case add(Newcomer, replacing: UInt16?)
+    case add(JoiningNode, replacing: UInt16?)
     /// Begins to remove the node from all groups.
     case leave(UInt16)
     /// The node is in no group any more, and leaves the map.
@@ -53,7 +53,7 @@ public enum NodeChange: Equatable, Sendable {
     case endMerge(group: UInt32)
 
     /// A node that should join.
-    public struct Newcomer: Equatable, Sendable {
+    public struct JoiningNode: Equatable, Sendable {
         public var name: String
         public var host: String
         public var peerPort: UInt16
@@ -352,7 +352,7 @@ extension NodeChange {
         switch kind {
         case 1, 16:
             let storeID: UInt64 = try reader.read()
-            var new = Newcomer(
+            var new = JoiningNode(
                 name: try ClusterMap.readText(&reader), host: try ClusterMap.readText(&reader),
                 peerPort: try reader.read(), clientPort: try reader.read(),
                 storeID: storeID, region: region)

@@ -68,11 +68,11 @@ public struct RegionRules: Sendable {
     }
 
     /// The cost of that voter; lower is better. It never falls as `others` rises, so the cheapest voters, taken one by
-    /// one, make the cheapest team.
+    /// one, make the cheapest replica set.
     func cost(of region: String, beside others: Int) -> Int {
         guard hasRegions else { return 0 }
         if let home { return region == home ? 0 : 1 }
-        // The most important first. Each outweighs the sum of the later ones over a whole team.
+        // The most important first. Each outweighs the sum of the later ones over a whole replica set.
         let criteria = [
             region.isEmpty || others >= minority ? 1 : 0, policy.isOnlyForReads(region) ? 1 : 0,
             others, policy.leaderRank(of: region),

@@ -169,8 +169,8 @@ extension PlacementPolicy {
         }
         if readRegions.isEmpty, readReplicas > 0 {
             let rules = RegionRules(self, nodes: nodes, replicationFactor: factor)
-            let team = TeamRules(nodes, replicationFactor: factor, regions: rules)
-            let spare = withKeys.count - team.best.count { !team.isWitness($0) }
+            let replicaSet = ReplicaSetRules(nodes, replicationFactor: factor, regions: rules)
+            let spare = withKeys.count - replicaSet.best.count { !replicaSet.isWitness($0) }
             if spare < readReplicas {
                 reasons.append(
                     "read-replicas \(readReplicas) needs as many hosts besides a group's voters, and there are \(spare)"

@@ -187,11 +187,11 @@ public struct CommandContext: ~Copyable {
         return keyspace.idleSeconds(handle, until: now, since: start)
     }
 
-    private enum Life {
+    private enum ExpiryState {
         case alive, pastDue, dead
     }
 
-    private func life(of handle: KeyHandle) -> Life {
+    private func life(of handle: KeyHandle) -> ExpiryState {
         guard keyspace.isMortal(handle) else { return .alive }
         if keyspace.isDead(handle) { return .dead }
         // A hash counts as past due if one of its fields is.

@@ -5,7 +5,7 @@
 /// is one heap block: a key, a node of a tree, a segment of a table.
 struct DropQueue: ~Copyable {
     /// A class, because arrays cannot hold noncopyable elements; accessed once per slice.
-    private final class Remains {
+    private final class PendingDrop {
         var database: Database
         var position = Database.DrainPosition()
 
@@ -44,7 +44,7 @@ struct DropQueue: ~Copyable {
     /// Smaller strings are freed at once.
     private static let stringBytesMin = 1 << 20
 
-    private var databases: [Remains] = []
+    private var databases: [PendingDrop] = []
     private var values: [OpenItem] = []
     private var kept: [Kept] = []
     /// Heap bytes of everything in the queue.
@@ -73,7 +73,7 @@ struct DropQueue: ~Copyable {
     mutating func retire(_ database: consuming Database) {
         guard database.heapBytes != 0 else { return }
         bytes += database.heapBytes
-        databases.append(Remains(database))
+        databases.append(PendingDrop(database))
     }
 
     /// Takes over what an image had kept; `bytes` covers the items and the tree.
@@ -160,7 +160,7 @@ struct DropQueue: ~Copyable {
         return !isEmpty
     }
 
-    private mutating func drain(_ remains: Remains) {
+    private mutating func drain(_ remains: PendingDrop) {
         let before = remains.database.bytes
         let drained = remains.database.drain(position: &remains.position)
         bytes += remains.database.bytes - before

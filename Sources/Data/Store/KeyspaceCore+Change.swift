@@ -21,7 +21,7 @@ extension KeyspaceCore {
 
     @inline(never)
     private func keep(
-        _ open: OpenItem, _ site: Keyspace.Site, _ keeping: ImageState.Keeping
+        _ open: OpenItem, _ site: Keyspace.Site, _ keeping: ImageState.ValueRetention
     ) {
         let before = open.item.heapBytes
         if !state.speculation.isActive {

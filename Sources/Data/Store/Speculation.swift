@@ -24,7 +24,9 @@ struct Speculation: ~Copyable {
     var bytes: Int { kept.bytes + copiedBytes }
 
     /// Call this before changing a key.
-    mutating func keep(_ open: OpenItem, _ site: Keyspace.Site, _ keeping: ImageState.Keeping) {
+    mutating func keep(
+        _ open: OpenItem, _ site: Keyspace.Site, _ keeping: ImageState.ValueRetention
+    ) {
         guard keeping != .moved else {
             kept.keep(open, site, .moved)
             return

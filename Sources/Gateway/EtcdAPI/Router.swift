@@ -56,7 +56,7 @@ final class Router {
                 .permissionDenied, "skein: a client certificate is required (tls-auth-clients)")
         }
         guard !isProtected || call.address.isLoopback else {
-            throw Status(.permissionDenied, NodeDoor.refusal)
+            throw Status(.permissionDenied, AnonymousAccess.refusal)
         }
     }
 

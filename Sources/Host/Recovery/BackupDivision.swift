@@ -21,7 +21,7 @@ public struct BackupDivision {
     /// The snapshots of the new groups.
     public let snapshots: [SnapshotID]
 
-    private let states: Redivision
+    private let states: Repartitioner
 
     /// Throws if `count` is not from 1 to `groupsMax`, or a group has no snapshot.
     public init(
@@ -55,7 +55,7 @@ public struct BackupDivision {
         let index = sources.map(\.index).max() ?? 0
         let term = sources.map(\.term).max() ?? 0
         snapshots = groups.map { SnapshotID(group: GroupID($0.id), index: index, term: term) }
-        states = Redivision(of: ordered, seed: old.hashSeed)
+        states = Repartitioner(of: ordered, seed: old.hashSeed)
     }
 
     /// Lets the values wait in a tier instead of in memory. Call this before anything is loaded.

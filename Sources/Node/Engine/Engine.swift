@@ -78,7 +78,7 @@ public struct Engine: ~Copyable {
         versions: ClosedRange<UInt32>? = nil
     ) throws(StartError) {
         let versions = versions ?? Hello.versions
-        let beginning = try NodeBeginning(
+        let beginning = try InitialNodeState(
             configuration, versions: versions, recovered.nodeRecords)
         var context = NodeContext(
             configuration: configuration, limits: limits, versions: versions, liveness: liveness,

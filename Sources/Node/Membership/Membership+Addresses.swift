@@ -129,7 +129,7 @@ extension Membership {
                 let target = pendingJoins[peers.links[index].dialed], !target.isOver
             else { continue }
             moves.append(
-                NodeChange.Newcomer(
+                NodeChange.JoiningNode(
                     name: hello.name, host: target.host, peerPort: target.peerPort,
                     clientPort: hello.clientPort, storeID: hello.storeID.raw))
         }
@@ -142,14 +142,15 @@ extension Membership {
 
     /// This founder's address in `initial-cluster`, if the map has another one. Clients and nodes that joined later know
     /// only the map.
-    private func ownMove(in map: ClusterMap, _ configuration: Configuration) -> NodeChange.Newcomer?
+    private func ownMove(in map: ClusterMap, _ configuration: Configuration)
+        -> NodeChange.JoiningNode?
     {
         guard map.members.count > 1, let own = map.member(id.raw),
             let address = Roster.configuredAddress(of: own.id, in: map, configuration),
             address != (own.host, Int(own.peerPort)),
             !BindAddress.isLocal(address.host) || BindAddress.isLocal(own.host)
         else { return nil }
-        return NodeChange.Newcomer(
+        return NodeChange.JoiningNode(
             name: own.name, host: address.host, peerPort: UInt16(clamping: address.port),
             clientPort: UInt16(configuration.clientPort), storeID: own.storeID)
     }

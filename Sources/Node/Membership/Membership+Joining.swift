@@ -152,8 +152,8 @@ extension Membership {
 
     /// Describes an applicant for the map. Its address is the one given to SKEIN.MEET, or else that of the
     /// member with the same name if it was found there; nil if there is neither.
-    private func newcomer(_ hello: Hello, over index: Int, _ peers: borrowing Peers) -> NodeChange
-        .Newcomer?
+    private func newcomer(_ hello: Hello, over index: Int, _ peers: borrowing Peers)
+        -> NodeChange.JoiningNode?
     {
         // Only a link that this node has dialed shows where the other end is. Any node may have a member's name by mistake.
         let dialed = peers.links[index].dialed
@@ -162,7 +162,7 @@ extension Membership {
             let place = pendingJoins[dialed].map({ ($0.host, $0.peerPort) })
                 ?? namesake.map({ ($0.host, UInt16(clamping: $0.port)) })
         else { return nil }
-        return NodeChange.Newcomer(
+        return NodeChange.JoiningNode(
             name: hello.name, host: place.0, peerPort: place.1, clientPort: hello.clientPort,
             storeID: hello.storeID.raw, machine: hello.machine, region: hello.region)
     }

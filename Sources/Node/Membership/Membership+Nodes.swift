@@ -125,7 +125,7 @@ extension Membership {
         _ context: inout NodeContext
     ) -> Bool {
         let own = map.members[0]
-        let place = NodeChange.Newcomer(
+        let place = NodeChange.JoiningNode(
             name: own.name, host: host,
             peerPort: UInt16(context.configuration.peerPort),
             clientPort: UInt16(context.configuration.clientPort),

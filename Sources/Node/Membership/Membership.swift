@@ -48,7 +48,7 @@ public struct Membership: ~Copyable {
     var status: MembershipStatus { didSet { isViewStale = true } }
     var roster: Roster { didSet { isViewStale = true } }
     var logTrust: LogTrust { didSet { isViewStale = true } }
-    var loads = LoadBoard() { didSet { isViewStale = true } }
+    var loads = GroupLoadTable() { didSet { isViewStale = true } }
     public internal(set) var pendingJoins = PendingJoins()
     public internal(set) var settings: SettingsChanges
     var clusterClock = ClusterClock()
@@ -75,7 +75,7 @@ public struct Membership: ~Copyable {
     ///   - machine: identifies the machine's current boot.
     ///   - lacksWritten: the WAL has lost writes that were not synced.
     public init(
-        _ beginning: NodeBeginning, machine: UInt64, lacksWritten: Bool,
+        _ beginning: InitialNodeState, machine: UInt64, lacksWritten: Bool,
         _ context: inout NodeContext
     ) {
         let history = beginning.history

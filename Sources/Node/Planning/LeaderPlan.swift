@@ -3,7 +3,7 @@ internal import Slots
 
 /// Which leaderships shall go to other voters.
 ///
-/// The groups of a team get one leader. Then the team's logs sync in step, and a pipeline waits for one node. They
+/// The groups of a replica set get one leader. Then the replica set's logs sync in step, and a pipeline waits for one node. They
 /// are spread only for work that a leader does alone: scripts, and the connections of clients in cluster mode.
 ///
 /// A node that is drained gives up all, ahead of its replicas. And only the voters in the best `leader-region` are
@@ -44,13 +44,15 @@ public struct LeaderPlan {
         let used = Set(map.groups(under: policy).map(\.placement.target))
         var chosen: [[UInt16]: UInt16] = [:]
         for set in copysets.sets {
-            let ring = copysets.teams.map(\.nodes).filter { set.contains($0[0]) }
+            let ring = copysets.replicaSets.map(\.nodes).filter { set.contains($0[0]) }
             guard ring.count(where: used.contains) > 1 else { continue }
             chosen.merge(leaders(ofRing: ring)) { first, _ in first }
         }
-        for (team, groups) in groups.sorted(by: { $0.value[0].id < $1.value[0].id }) {
-            guard let target = chosen[team] ?? mainLeader(of: groups) else { continue }
-            for group in groups { hand(group, to: target, onlyIfDrained: shared[team] != nil) }
+        for (replicaSet, groups) in groups.sorted(by: { $0.value[0].id < $1.value[0].id }) {
+            guard let target = chosen[replicaSet] ?? mainLeader(of: groups) else { continue }
+            for group in groups {
+                hand(group, to: target, onlyIfDrained: shared[replicaSet] != nil)
+            }
         }
         for set in copysets.sets {
             spread(
@@ -70,7 +72,7 @@ public struct LeaderPlan {
         return preferred.filter { conditions.priorities[$0] == highest }
     }
 
-    /// The node that leads most of a team's groups. Each transfer confirms that choice.
+    /// The node that leads most of a replica set's groups. Each transfer confirms that choice.
     private func mainLeader(of groups: [ClusterMap.Group]) -> UInt16? {
         let ranked = eligible(groups[0].placement.voters).map { node in
             (-groups.count { conditions.leaders[$0.id] == node }, node)
@@ -80,17 +82,17 @@ public struct LeaderPlan {
 
     /// As few nodes as possible lead a ring, but rather not one that holds more than the others. The choice ignores the
     /// present leaders, so that it does not change while it is carried out.
-    private func leaders(ofRing teams: [[UInt16]]) -> [[UInt16]: UInt16] {
+    private func leaders(ofRing replicaSets: [[UInt16]]) -> [[UInt16]: UInt16] {
         var leaders: [[UInt16]: UInt16] = [:]
         func open(for node: UInt16) -> [[UInt16]] {
-            teams.filter { leaders[$0] == nil && eligible($0).contains(node) }
+            replicaSets.filter { leaders[$0] == nil && eligible($0).contains(node) }
         }
         while true {
-            let ranked = Set(teams.joined()).filter { !open(for: $0).isEmpty }.map { node in
-                (teams.count { $0.contains(node) }, -open(for: node).count, node)
+            let ranked = Set(replicaSets.joined()).filter { !open(for: $0).isEmpty }.map { node in
+                (replicaSets.count { $0.contains(node) }, -open(for: node).count, node)
             }
             guard let (_, _, node) = ranked.min(by: <) else { return leaders }
-            for team in open(for: node) { leaders[team] = node }
+            for replicaSet in open(for: node) { leaders[replicaSet] = node }
         }
     }
 

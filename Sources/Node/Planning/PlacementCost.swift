@@ -1,6 +1,6 @@
 internal import Cluster
 
-/// What replicas weigh when whole groups are dealt out to the teams.
+/// What replicas weigh when whole groups are dealt out to the replica sets.
 ///
 /// Each weighs one unit, and more by the group's bytes and load, as multiples of those of the mean group:
 ///

@@ -2,11 +2,11 @@ internal import Bytes
 internal import Cluster
 internal import Slots
 
-/// Moves that a group could do without. Each takes it to a team in one step, however many replicas that needs.
+/// Moves that a group could do without. Each takes it to a replica set in one step, however many replicas that needs.
 extension PlacementPlanner {
     func balance() -> Decision? {
         for group in groups where mayMove(group) {
-            if let decision = moveHome(group) ?? moveToTeam(group) { return decision }
+            if let decision = moveHome(group) ?? moveToReplicaSet(group) { return decision }
         }
         for group in groups where group.slots.holdsTenants && mayMove(group) {
             if let decision = spread(tenantGroup: group) { return decision }
@@ -24,7 +24,7 @@ extension PlacementPlanner {
         for source in nodes.filter(isShortOfMemory) {
             if let decision = firstMove(from: source, relieve) { return decision }
         }
-        for source in nodes.reversed() where ranges.mode == .dealt && teams.count > 1 {
+        for source in nodes.reversed() where ranges.mode == .dealt && replicaSets.count > 1 {
             let decision = firstMove(from: source) { at, source in
                 weights[at].pays(from: [cost(of: source)], to: [cost(of: lightest)])
                     ? deal(at, from: source) : nil
@@ -37,45 +37,51 @@ extension PlacementPlanner {
     private func mayMove(_ group: ClusterMap.Group) -> Bool {
         let target = group.placement.target
         return !group.placement.isMoving && !pinned.contains(group.id) && group.partner == nil
-            && ranges.cuts[group.id] == nil && target.count == teams.first?.count
+            && ranges.cuts[group.id] == nil && target.count == replicaSets.first?.count
             && target.allSatisfy(candidates.contains)
             && map.policies.boundary(within: group.slots) == nil
     }
 
-    private func arriving(_ group: ClusterMap.Group, at team: [UInt16]) -> [UInt16] {
-        team.filter { !group.placement.target.contains($0) }
+    private func arriving(_ group: ClusterMap.Group, at replicaSet: [UInt16]) -> [UInt16] {
+        replicaSet.filter { !group.placement.target.contains($0) }
     }
 
-    private func leaving(_ group: ClusterMap.Group, for team: [UInt16]) -> [UInt16] {
-        group.placement.target.filter { !team.contains($0) }
+    private func leaving(_ group: ClusterMap.Group, for replicaSet: [UInt16]) -> [UInt16] {
+        group.placement.target.filter { !replicaSet.contains($0) }
     }
 
     /// The decision, if the nodes have the time and the memory for it.
-    private func move(_ group: ClusterMap.Group, to team: [UInt16], _ reason: Reason) -> Decision? {
-        guard arriving(group, at: team).allSatisfy({ canReceive($0) && canHold(group, on: $0) }),
-            canSend(group, to: team)
+    private func move(_ group: ClusterMap.Group, to replicaSet: [UInt16], _ reason: Reason)
+        -> Decision?
+    {
+        guard
+            arriving(group, at: replicaSet).allSatisfy({ canReceive($0) && canHold(group, on: $0) }
+            ),
+            canSend(group, to: replicaSet)
         else {
             return nil
         }
-        return Decision(group: group.id, target: team, reason: reason)
+        return Decision(group: group.id, target: replicaSet, reason: reason)
     }
 
-    /// The teams that have space for a group, the lightest first.
-    private func welcoming(_ group: ClusterMap.Group, among teams: [[UInt16]]) -> [[UInt16]] {
-        func weight(_ team: [UInt16]) -> Int { team.reduce(0) { $0 + cost(of: $1).weight } }
+    /// The replica sets that have space for a group, the lightest first.
+    private func welcoming(_ group: ClusterMap.Group, among replicaSets: [[UInt16]]) -> [[UInt16]] {
+        func weight(_ replicaSet: [UInt16]) -> Int {
+            replicaSet.reduce(0) { $0 + cost(of: $1).weight }
+        }
         let size = size(of: group)
-        return teams.filter { team in
-            arriving(group, at: team).allSatisfy {
+        return replicaSets.filter { replicaSet in
+            arriving(group, at: replicaSet).allSatisfy {
                 (group.slots.holdsTenants ? !conditions.filled.contains($0) : welcomes($0, size))
                     && !conditions.stalled.contains($0)
             }
         }.sorted { weight($0) < weight($1) }
     }
 
-    /// Why a group must leave nodes that are no team; nil if they are one.
+    /// Why a group must leave nodes that are no replica set; nil if they are one.
     private func strayReason(_ group: ClusterMap.Group) -> Reason? {
-        guard !teams.contains(group.placement.target) else { return nil }
-        let (own, best) = (rules.flaws(of: group.placement.target), rules.flaws(of: teams[0]))
+        guard !replicaSets.contains(group.placement.target) else { return nil }
+        let (own, best) = (rules.flaws(of: group.placement.target), rules.flaws(of: replicaSets[0]))
         if own.regions > best.regions { return .policy }
         if own.crowding > best.crowding { return .sharedZone }
         return own.witnesses > best.witnesses ? .needlessWitness : .copyset
@@ -131,13 +137,13 @@ extension PlacementPlanner {
 
     private func isEmpty(_ node: UInt16) -> Bool { cost(of: node).count == 0 }
 
-    /// Takes a group without a home to the team that needs the fewest copies.
-    private func moveToTeam(_ group: ClusterMap.Group) -> Decision? {
+    /// Takes a group without a home to the replica set that needs the fewest copies.
+    private func moveToReplicaSet(_ group: ClusterMap.Group) -> Decision? {
         guard ranges.homes[group.id] == nil, let reason = strayReason(group) else { return nil }
-        let team = welcoming(group, among: teams).min {
+        let replicaSet = welcoming(group, among: replicaSets).min {
             arriving(group, at: $0).count < arriving(group, at: $1).count
         }
-        return team.flatMap { move(group, to: $0, reason) }
+        return replicaSet.flatMap { move(group, to: $0, reason) }
     }
 
     /// Takes a tenant group to nodes that have fewer of them. Each move lowers the sum of the squares of these numbers, so the
@@ -146,12 +152,13 @@ extension PlacementPlanner {
         func count(on nodes: [UInt16]) -> Int {
             nodes.reduce(0) { $0 + held[$1, default: []].count { groups[$0].slots.holdsTenants } }
         }
-        for team in teams.sorted(by: { count(on: $0) < count(on: $1) }) {
-            let receivers = arriving(group, at: team)
-            guard count(on: leaving(group, for: team)) > count(on: receivers) + receivers.count,
+        for replicaSet in replicaSets.sorted(by: { count(on: $0) < count(on: $1) }) {
+            let receivers = arriving(group, at: replicaSet)
+            guard
+                count(on: leaving(group, for: replicaSet)) > count(on: receivers) + receivers.count,
                 conditions.filled.isDisjoint(with: receivers)
             else { continue }
-            if let decision = move(group, to: team, .balance) { return decision }
+            if let decision = move(group, to: replicaSet, .balance) { return decision }
         }
         return nil
     }
@@ -173,23 +180,23 @@ extension PlacementPlanner {
         return best.decision
     }
 
-    /// Takes a group off a node that is short of memory. If no team has space, any node will do that keeps the rules.
+    /// Takes a group off a node that is short of memory. If no replica set has space, any node will do that keeps the rules.
     private func relieve(_ at: Int, from source: UInt16) -> Decision? {
         let group = groups[at]
         guard size(of: group) > 0 else { return nil }
         let makeshifts = targets(of: group, replacing: source, by: candidates)
-        let team =
-            welcoming(group, among: teams.filter { !$0.contains(source) }).first
+        let replicaSet =
+            welcoming(group, among: replicaSets.filter { !$0.contains(source) }).first
             ?? welcoming(group, among: makeshifts).first
-        return team.flatMap { move(group, to: $0, .memory) }
+        return replicaSet.flatMap { move(group, to: $0, .memory) }
     }
 
-    /// Moves a group to the lightest team for which that pays.
+    /// Moves a group to the lightest replica set for which that pays.
     private func deal(_ at: Int, from source: UInt16) -> Decision? {
         let group = groups[at]
-        for team in welcoming(group, among: teams.filter { !$0.contains(source) }) {
-            let receivers = arriving(group, at: team)
-            let (own, other) = (leaving(group, for: team).map(cost), receivers.map(cost))
+        for replicaSet in welcoming(group, among: replicaSets.filter { !$0.contains(source) }) {
+            let receivers = arriving(group, at: replicaSet)
+            let (own, other) = (leaving(group, for: replicaSet).map(cost), receivers.map(cost))
             guard weights[at].pays(from: own, to: other) else { continue }
             let reason = PlacementCost.excess(of: own, over: other)
             // Data that comes and goes in waves must not move a group in and out with each of them.
@@ -199,7 +206,7 @@ extension PlacementPlanner {
                     fill(of: $0, adding: size(of: group)) <= Self.fillMax / 2
                 }
             guard mayHurry || !conditions.resting.contains(group.id) else { continue }
-            if let decision = move(group, to: team, reason) { return decision }
+            if let decision = move(group, to: replicaSet, reason) { return decision }
         }
         return nil
     }

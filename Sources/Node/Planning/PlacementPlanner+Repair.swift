@@ -119,14 +119,15 @@ extension PlacementPlanner {
         candidates.filter { rules.fits($0, beside: others) && !conditions.stalled.contains($0) }
     }
 
-    /// How many of the others are missing from the closest team of a node.
+    /// How many of the others are missing from the closest replica set of a node.
     private func distance(of node: UInt16, from others: [UInt16]) -> Int {
-        let own = teams.filter { $0.contains(node) }
-        return own.map { team in others.count { !team.contains($0) } }.min() ?? others.count
+        let own = replicaSets.filter { $0.contains(node) }
+        return own.map { replicaSet in others.count { !replicaSet.contains($0) } }.min()
+            ?? others.count
     }
 
     /// Lower is better: first the right region, then another zone than those of the others, then a node with keys,
-    /// then one of their team.
+    /// then one of their replica set.
     private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, Int, Int, UInt16)
     {
         (

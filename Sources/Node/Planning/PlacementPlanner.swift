@@ -2,7 +2,7 @@ public import Cluster
 public import Slots
 
 /// Decides which nodes hold which group. Repair comes first, and takes any node that the rules allow, if possible within
-/// the group's copyset. All other moves take a group to a team of the `Copysets`.
+/// the group's copyset. All other moves take a group to a replica set of the `Copysets`.
 ///
 /// It makes one decision at a time, from the map and the present conditions, and counts moves in progress as done. So it
 /// needs no memory of its own, and another node can take its place at any time.
@@ -31,7 +31,7 @@ public struct PlacementPlanner {
         case sharedZone = "shared-zone"
         /// A node with keys can take the place of a witness.
         case needlessWitness = "needless-witness"
-        /// The group's nodes are no team, or another node leads the team's groups.
+        /// The group's nodes are no replica set, or another node leads the replica set's groups.
         case copyset
         /// The group joins its neighbor, to merge with it.
         case merge
@@ -70,10 +70,10 @@ public struct PlacementPlanner {
 
     let map: ClusterMap
     let conditions: Conditions
-    let rules: TeamRules
+    let rules: ReplicaSetRules
     /// The nodes that can hold a group, ascending.
     let candidates: [UInt16]
-    let teams: [[UInt16]]
+    let replicaSets: [[UInt16]]
     let ranges: RangePlan
     private(set) var groups: [ClusterMap.Group]
     /// Groups that must not move now, or are under another policy.
@@ -94,12 +94,12 @@ public struct PlacementPlanner {
         let copysets = Copysets(map, under: policy)
         self.map = map
         self.conditions = conditions
-        rules = TeamRules(
+        rules = ReplicaSetRules(
             map.members, replicationFactor: map.replicationFactor,
             regions: map.regionRules(for: policy))
         candidates = map.holders.map(\.id)
-        teams = copysets.teams.map(\.nodes)
-        ranges = RangePlan(map, under: policy, teams: copysets.teams, conditions)
+        replicaSets = copysets.replicaSets.map(\.nodes)
+        ranges = RangePlan(map, under: policy, replicaSets: copysets.replicaSets, conditions)
         groups = map.groups
         pinned = map.splittingGroups.union(
             map.groups.filter { map.policy(of: $0) != policy }.map(\.id))
@@ -280,13 +280,15 @@ public struct PlacementPlanner {
                 founders: members, under: policy, replicationFactor: replicationFactor)
         }
         var counts: [UInt16: Int] = [:]
-        func count(_ team: [UInt16]) -> Int { team.reduce(0) { $0 + counts[$1, default: 0] } }
+        func count(_ replicaSet: [UInt16]) -> Int {
+            replicaSet.reduce(0) { $0 + counts[$1, default: 0] }
+        }
         return slots.enumerated().map { at, slots in
-            let teams = copysets[policies.policy(of: slots)]?.teams.map(\.nodes) ?? []
-            let team = teams.min { count($0) < count($1) } ?? []
-            for node in team { counts[node, default: 0] += 1 }
+            let replicaSets = copysets[policies.policy(of: slots)]?.replicaSets.map(\.nodes) ?? []
+            let replicaSet = replicaSets.min { count($0) < count($1) } ?? []
+            for node in replicaSet { counts[node, default: 0] += 1 }
             return ClusterMap.Group(
-                id: UInt32(at + 1), slots: slots, placement: Placement(founders: team))
+                id: UInt32(at + 1), slots: slots, placement: Placement(founders: replicaSet))
         }
     }
 

@@ -1,23 +1,23 @@
 public import Cluster
 public import Slots
 
-/// Which ranges of slots the groups should have: as few as the teams and `split-size` allow.
+/// Which ranges of slots the groups should have: as few as the replica sets and `split-size` allow.
 ///
 /// Splits and merges do not oscillate, for two reasons. Both follow the same `Tiling`. And what a threshold has split
 /// is merged only below half of it, going by the peaks of the last `merge-after`.
 ///
-/// The slots of each placement policy are planned apart, since each has its own teams.
+/// The slots of each placement policy are planned apart, since each has its own replica sets.
 public struct RangePlan: Sendable {
-    /// How the groups get to the teams.
+    /// How the groups get to the replica sets.
     enum Mode: Equatable {
         /// Groups are halved until they can be dealt out, and move whole (`PlacementCost`). That is for groups that do
-        /// not merge, and for so much data that every team has many groups anyway: less of it moves than in a tiling.
+        /// not merge, and for so much data that every replica set has many groups anyway: less of it moves than in a tiling.
         case dealt
-        /// Each team gets one range.
+        /// Each replica set gets one range.
         case tiled(by: SplitPolicy.Reason)
-        /// There is too little to share, so all groups go to one team.
+        /// There is too little to share, so all groups go to one replica set.
         case gathered
-        /// Between the thresholds, and while metrics are missing, groups stay on their teams.
+        /// Between the thresholds, and while metrics are missing, groups stay on their replica sets.
         case held
     }
 
@@ -37,33 +37,35 @@ public struct RangePlan: Sendable {
     /// The plans for the other policies, if this is the plan of the whole cluster.
     private var overrides: [RangePlan] = []
     private let conditions: Conditions
-    let teams: [Copysets.Team]
+    let replicaSets: [Copysets.ReplicaSet]
     /// The metrics of all groups together; nil if some are unknown.
     private let total: GroupLoad?
 
     public init(_ map: ClusterMap, _ conditions: Conditions) {
         let plans = map.policies.all.map {
-            RangePlan(map, under: $0, teams: Copysets(map, under: $0).teams, conditions)
+            RangePlan(map, under: $0, replicaSets: Copysets(map, under: $0).replicaSets, conditions)
         }
         self = plans[0]
         overrides = Array(plans.dropFirst())
     }
 
     init(
-        _ map: ClusterMap, under placement: PlacementPolicy, teams: [Copysets.Team],
+        _ map: ClusterMap, under placement: PlacementPolicy, replicaSets: [Copysets.ReplicaSet],
         _ conditions: Conditions
     ) {
         let regions = map.regionRules(for: placement)
         groups = map.groups(under: placement).filter { !$0.slots.holdsTenants }
         holders = map.holders.filter { regions.allows($0.region) }
         self.map = map
-        self.teams = teams
+        self.replicaSets = replicaSets
         self.conditions = conditions
         let isKnown = groups.allSatisfy {
             conditions.blocks[$0.id]?.count == $0.slots.blocks.count
         }
         total = isKnown ? GroupLoad(sumOf: groups.compactMap { conditions.loads[$0.id] }) : nil
-        guard let policy = mergingPolicy, policy.shareBytes > 0, teams.count > 1 else { return }
+        guard let policy = mergingPolicy, policy.shareBytes > 0, replicaSets.count > 1 else {
+            return
+        }
         mode = mode(under: policy)
         if case .tiled(let reason) = mode { tile(by: reason, policy) }
         if mode == .gathered { gather() }
@@ -80,7 +82,7 @@ public struct RangePlan: Sendable {
         guard let total else { return .held }
         // The limit is higher for leaving a tiling than for entering one.
         let nodes = holders.count { !$0.isWitness }
-        let perNode = total.bytes / nodes * teams[0].nodes.count
+        let perNode = total.bytes / nodes * replicaSets[0].nodes.count
         if policy.bytes > 0, perNode > (isInOrder ? 9 : 6) * policy.bytes { return .dealt }
         let least = policy.bytes > 0 ? min(policy.shareBytes, policy.bytes) : policy.shareBytes
         if total.bytes > least { return .tiled(by: .share) }
@@ -94,10 +96,10 @@ public struct RangePlan: Sendable {
         return isSlight ? .gathered : .held
     }
 
-    /// Whether the groups are on the teams in the order of a tiling.
+    /// Whether the groups are on the replica sets in the order of a tiling.
     private var isInOrder: Bool {
         let positions = groups.compactMap { group in
-            teams.firstIndex { $0.nodes == group.placement.target }
+            replicaSets.firstIndex { $0.nodes == group.placement.target }
         }
         return positions.count == groups.count && positions == positions.sorted()
     }
@@ -121,55 +123,57 @@ public struct RangePlan: Sendable {
             (conditions.blocks[group.id] ?? []).map { Double(reason == .load ? $0.rate : $0.bytes) }
         }
         let sum = max(1, metrics.joined().reduce(0, +))
-        let teams = Array(teams.prefix(policy.groupsMax))
+        let replicaSets = Array(replicaSets.prefix(policy.groupsMax))
         // Rates waver more than sizes.
         return Tiling(
-            groups, weights: metrics.map { $0.map { $0 / sum } }, teams: teams.map(\.nodes),
-            shares: shares(of: teams), margin: reason == .load ? 1.0 / 8 : 1.0 / 24,
+            groups, weights: metrics.map { $0.map { $0 / sum } },
+            replicaSets: replicaSets.map(\.nodes),
+            shares: shares(of: replicaSets), margin: reason == .load ? 1.0 / 8 : 1.0 / 24,
             avoiding: protected ?? conditions.protected)
     }
 
-    /// The part of the data that each team gets. All teams fill at the same pace, each until one of its nodes has as
+    /// The part of the data that each replica set gets. All replica sets fill at the same pace, each until one of its nodes has as
     /// much as its `maxmemory` welcomes. What fits nowhere is shared in the same proportions.
-    private func shares(of teams: [Copysets.Team]) -> [Double] {
-        var bytes = teams.map { _ in 0.0 }
-        var paces = teams.map { 1 / Double($0.divisor) }
+    private func shares(of replicaSets: [Copysets.ReplicaSet]) -> [Double] {
+        var bytes = replicaSets.map { _ in 0.0 }
+        var paces = replicaSets.map { 1 / Double($0.divisor) }
         let limits = conditions.memoryLimits.filter { !map.isWitness($0.key) }
         while paces.contains(where: { $0 > 0 }) {
             let left = Double(max(1, total?.bytes ?? 0)) - bytes.reduce(0, +)
             var step: (time: Double, full: UInt16) = (left / paces.reduce(0, +), 0)
             for (node, limit) in limits {
-                let own = teams.indices.filter { teams[$0].nodes.contains(node) }
+                let own = replicaSets.indices.filter { replicaSets[$0].nodes.contains(node) }
                 let pace = own.reduce(0) { $0 + paces[$1] }
                 let welcome = Double(limit) * Double(PlacementPlanner.fillWelcome) / 1000
                 let space = own.reduce(welcome) { $0 - bytes[$1] }
                 if pace > 0, (space / pace, node) < step { step = (space / pace, node) }
             }
-            for at in teams.indices {
+            for at in replicaSets.indices {
                 bytes[at] += paces[at] * max(0, step.time)
-                if step.full == 0 || teams[at].nodes.contains(step.full) { paces[at] = 0 }
+                if step.full == 0 || replicaSets[at].nodes.contains(step.full) { paces[at] = 0 }
             }
         }
         let sum = bytes.reduce(0, +)
         return bytes.map { $0 / sum }
     }
 
-    /// Sends all groups to the team that has most slots.
+    /// Sends all groups to the replica set that has most slots.
     private mutating func gather() {
-        func slots(_ team: Copysets.Team) -> Int {
-            groups.reduce(0) { $0 + ($1.placement.target == team.nodes ? $1.slots.count : 0) }
+        func slots(_ replicaSet: Copysets.ReplicaSet) -> Int {
+            groups.reduce(0) { $0 + ($1.placement.target == replicaSet.nodes ? $1.slots.count : 0) }
         }
-        guard groups.count > 1, let team = teams.max(by: { slots($0) < slots($1) }) else {
+        guard groups.count > 1, let replicaSet = replicaSets.max(by: { slots($0) < slots($1) })
+        else {
             return
         }
-        for group in groups { homes[group.id] = team.nodes }
+        for group in groups { homes[group.id] = replicaSet.nodes }
     }
 
-    /// Into how many equal parts the data is to be halved for dealing. Unless halving gives each team one, it takes
+    /// Into how many equal parts the data is to be halved for dealing. Unless halving gives each replica set one, it takes
     /// smaller parts to come out even.
     private var parts: Int {
-        guard mode == .dealt, let most = teams.map(\.divisor).max() else { return 1 }
-        let parts = teams.reduce(0) { $0 + most / $1.divisor }
+        guard mode == .dealt, let most = replicaSets.map(\.divisor).max() else { return 1 }
+        let parts = replicaSets.reduce(0) { $0 + most / $1.divisor }
         return parts.nonzeroBitCount == 1 ? parts : min(2 * parts, holders.count)
     }
 
@@ -212,8 +216,9 @@ public struct RangePlan: Sendable {
     private func splitForRepair(
         of group: UInt32, _ slots: SlotRange, blocks: [GroupLoad], avoiding protected: Set<Int>
     ) -> SplitPolicy.Decision? {
-        guard total != nil, let target = map.group(group)?.placement.target, let team = teams.first,
-            holders.count(where: { target.contains($0.id) }) < team.nodes.count
+        guard total != nil, let target = map.group(group)?.placement.target,
+            let replicaSet = replicaSets.first,
+            holders.count(where: { target.contains($0.id) }) < replicaSet.nodes.count
         else { return nil }
         let size = GroupLoad(sumOf: blocks).bytes
         var spaces: [Int] = []
@@ -240,7 +245,7 @@ public struct RangePlan: Sendable {
         overrides.first { $0.groups.contains { $0.id == group } }
     }
 
-    /// Why a group is to be split at a border between teams or policies; nil if it is not.
+    /// Why a group is to be split at a border between replica sets or policies; nil if it is not.
     public func reason(forCutting group: UInt32) -> SplitPolicy.Reason? {
         if map.policyBoundary(in: group) != nil { return .policy }
         if let plan = override(for: group) { return plan.reason(forCutting: group) }
@@ -257,7 +262,7 @@ public struct RangePlan: Sendable {
         }.sorted { $0.lower.slots.first < $1.lower.slots.first }
     }
 
-    /// Consecutive ones of `groups` that stay on the same team, and are small enough to merge.
+    /// Consecutive ones of `groups` that stay on the same replica set, and are small enough to merge.
     private var smallPairs: [(lower: ClusterMap.Group, upper: ClusterMap.Group)] {
         guard let policy = mergingPolicy, let total else { return [] }
         let parts = parts
@@ -274,7 +279,7 @@ public struct RangePlan: Sendable {
     private func stays(_ group: ClusterMap.Group) -> Bool {
         let nodes = group.placement.target
         return cuts[group.id] == nil && homes[group.id] ?? nodes == nodes
-            && teams.contains { $0.nodes == nodes }
+            && replicaSets.contains { $0.nodes == nodes }
     }
 
     /// The merge to begin now. It waits for all its nodes, since a merge holds up the repair of its groups.
@@ -289,7 +294,7 @@ public struct RangePlan: Sendable {
 
 // For `BorderBackoff`.
 extension RangePlan {
-    /// Where the teams' ranges begin; nil unless there is a tiling, and no group has to split or move for it.
+    /// Where the replica sets' ranges begin; nil unless there is a tiling, and no group has to split or move for it.
     var reachedBorders: [HashSlot]? {
         let tiled = ([self] + overrides).filter { if case .tiled = $0.mode { true } else { false } }
         guard !tiled.isEmpty, tiled.allSatisfy({ $0.groups.allSatisfy($0.stays) }) else {

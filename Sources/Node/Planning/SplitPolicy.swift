@@ -71,7 +71,7 @@ public struct SplitPolicy: Sendable {
             rate: rate > 0 ? max(rate, 7 * total.rate / (5 * parts)) : .max)
     }
 
-    /// Whether a cluster with these metrics is spread over its teams.
+    /// Whether a cluster with these metrics is spread over its replica sets.
     func isWorthSharing(_ total: GroupLoad) -> Bool {
         shareBytes > 0 && total.bytes > shareBytes || rate > 0 && total.rate > rate
     }

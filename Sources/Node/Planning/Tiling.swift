@@ -1,8 +1,8 @@
 internal import Cluster
 internal import Slots
 
-/// Gives each team one range of slots, in the order of the teams and as large as its share. Groups are split at the
-/// borders, move to their team, and merge there. So a cluster ends up with the same groups whatever its history.
+/// Gives each replica set one range of slots, in the order of the replica sets and as large as its share. Groups are split at the
+/// borders, move to their replica set, and merge there. So a cluster ends up with the same groups whatever its history.
 ///
 /// A border stays where it is, or takes an existing boundary between groups, unless a split is clearly better. Splits,
 /// moves and merges only make the chosen borders more attractive, so none of them is undone by the next.
@@ -12,12 +12,12 @@ struct Tiling {
     /// Where the groups that lie across borders are to be split first.
     private(set) var cuts: [UInt32: HashSlot] = [:]
 
-    /// A slot at which a team's range could begin.
+    /// A slot at which a replica set's range could begin.
     private struct Boundary {
         let slot: Int
         /// The weight of the slots below it.
         let below: Double
-        /// Between two groups: the positions of their teams, nil for a group that is on none. Nil within a group.
+        /// Between two groups: the positions of their replica sets, nil for a group that is on none. Nil within a group.
         let sides: (lower: Int?, upper: Int?)?
     }
 
@@ -26,23 +26,25 @@ struct Tiling {
     ///   - margin: by which part of a share a border may be off.
     ///   - protected: blocks that must stay with the block below them.
     init(
-        _ groups: [ClusterMap.Group], weights: [[Double]], teams: [[UInt16]], shares: [Double],
+        _ groups: [ClusterMap.Group], weights: [[Double]], replicaSets: [[UInt16]],
+        shares: [Double],
         margin: Double, avoiding protected: Set<Int>
     ) {
-        var boundaries = Self.boundaries(groups, weights, teams, avoiding: protected)[...]
+        var boundaries = Self.boundaries(groups, weights, replicaSets, avoiding: protected)[...]
         var borders: [Int] = []
         var ideal = 0.0
-        for team in teams.indices.dropLast() {
-            ideal += shares[team]
-            // With many teams, a part of a share is less than the metrics waver.
-            let slack = max(margin * min(shares[team], shares[team + 1]), 1.0 / 400)
-            let border = Self.border(behind: team, near: ideal, slack: slack, among: boundaries)
+        for replicaSet in replicaSets.indices.dropLast() {
+            ideal += shares[replicaSet]
+            // With many replica sets, a part of a share is less than the metrics waver.
+            let slack = max(margin * min(shares[replicaSet], shares[replicaSet + 1]), 1.0 / 400)
+            let border = Self.border(
+                behind: replicaSet, near: ideal, slack: slack, among: boundaries)
             boundaries = boundaries.drop { $0.slot < border }
             borders.append(border)
         }
         for group in groups {
             let (first, last) = (Int(group.slots.first.raw), Int(group.slots.last.raw))
-            homes[group.id] = teams[borders.count { $0 <= (first + last) / 2 }]
+            homes[group.id] = replicaSets[borders.count { $0 <= (first + last) / 2 }]
             let inside = borders.filter { first < $0 && $0 <= last }
             if !inside.isEmpty { cuts[group.id] = HashSlot(UInt16(inside[inside.count / 2])) }
         }
@@ -54,16 +56,17 @@ struct Tiling {
     }
 
     private static func boundaries(
-        _ groups: [ClusterMap.Group], _ weights: [[Double]], _ teams: [[UInt16]],
+        _ groups: [ClusterMap.Group], _ weights: [[Double]], _ replicaSets: [[UInt16]],
         avoiding protected: Set<Int>
     ) -> [Boundary] {
         var boundaries: [Boundary] = []
         var below = 0.0
         var lower: Int? = -1
         for (group, weights) in zip(groups, weights) {
-            let team = teams.firstIndex(of: group.placement.target)
+            let replicaSet = replicaSets.firstIndex(of: group.placement.target)
             boundaries.append(
-                Boundary(slot: Int(group.slots.first.raw), below: below, sides: (lower, team)))
+                Boundary(slot: Int(group.slots.first.raw), below: below, sides: (lower, replicaSet))
+            )
             for (block, weight) in zip(group.slots.blocks, weights) {
                 if block > group.slots.blocks.lowerBound, !protected.contains(block) {
                     boundaries.append(
@@ -71,19 +74,22 @@ struct Tiling {
                 }
                 below += weight
             }
-            lower = team
+            lower = replicaSet
         }
-        return boundaries + [Boundary(slot: HashSlot.count, below: 1, sides: (lower, teams.count))]
+        return boundaries + [
+            Boundary(slot: HashSlot.count, below: 1, sides: (lower, replicaSets.count))
+        ]
     }
 
     private static func border(
-        behind team: Int, near ideal: Double, slack: Double, among boundaries: ArraySlice<Boundary>
+        behind replicaSet: Int, near ideal: Double, slack: Double,
+        among boundaries: ArraySlice<Boundary>
     ) -> Int {
         func cost(_ boundary: Boundary) -> Double {
             let error = abs(boundary.below - ideal)
             // A split that misses by far, as beside a huge slot, is not worth another group.
             guard let sides = boundary.sides else { return 1.25 * error + slack }
-            let isPresent = sides.lower ?? .max <= team && team < sides.upper ?? .min
+            let isPresent = sides.lower ?? .max <= replicaSet && replicaSet < sides.upper ?? .min
             return isPresent ? error : error + slack / 2
         }
         // Where slots are empty, future keys will be spread evenly.

@@ -9,11 +9,11 @@ public import NodeCore
 public struct Pushes: ~Copyable {
     private var bytes = ByteBuffer()
     /// Who gets which part of `bytes`, in order.
-    private var parcels: [Parcel] = []
+    private var parcels: [PushMessage] = []
     /// The total size in bytes, counted once per receiver.
     public private(set) var byteCount = 0
 
-    private struct Parcel {
+    private struct PushMessage {
         let receiver: SessionID
         let part: Range<Int>
     }
@@ -27,7 +27,7 @@ public struct Pushes: ~Copyable {
         let start = bytes.count
         body(&bytes)
         for at in receivers.indices {
-            parcels.append(Parcel(receiver: receivers[at], part: start..<bytes.count))
+            parcels.append(PushMessage(receiver: receivers[at], part: start..<bytes.count))
         }
         byteCount += receivers.count * (bytes.count - start)
     }

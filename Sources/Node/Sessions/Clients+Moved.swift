@@ -44,7 +44,7 @@ extension Clients {
             isReturned: isReturned, wasLogged: queue == .writes,
             bytes: bytes, client: client, large: large)
         if queue == .reads, isReturned, moved.withCommand({ $0.flags.contains(.scripted) }) {
-            dispatcher.habits.noteMiss(moved.withRequest(ScriptHabits.slot))
+            dispatcher.habits.noteMiss(moved.withRequest(ScriptWriteStatistics.slot))
         }
         router.moved.add(moved)
         sessions[index].pipeline.inProgress.end(group)

@@ -38,7 +38,7 @@ public struct GroupSnapshots {
     /// See `Snapshotter.wantSoon`.
     var awaitedUntil = Instant(nanoseconds: .min)
     /// The state at a backup's mark, while it waits for its permit to be written.
-    public var frozen: SnapshotTaking?
+    public var frozen: SnapshotInProgress?
     /// The snapshot at the backup's mark, and its file size once it is durable. Nil if there will be none.
     public internal(set) var marked: (id: SnapshotID, fileBytes: Int?)?
     /// After a failure, no attempt is made before this moment.
@@ -147,7 +147,7 @@ public struct GroupSnapshots {
 }
 
 /// The snapshot being written. A class, because it lives for many turns and must not be copied.
-public final class SnapshotTaking {
+public final class SnapshotInProgress {
     let header: SnapshotHeader
     let startedAt: Instant
     var image: StateImage

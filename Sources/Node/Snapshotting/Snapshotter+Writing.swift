@@ -388,11 +388,11 @@ extension Snapshotter {
     private mutating func beginImage(
         of group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
     )
-        -> SnapshotTaking?
+        -> SnapshotInProgress?
     {
         guard let header = snapshotHeader(of: group, replicas, context) else { return nil }
         noteSlowTime(replicas[group].applier.slowTime, of: group)
-        return SnapshotTaking(
+        return SnapshotInProgress(
             header, image: replicas[group].beginImage(), dataBytes: replicas[group].liveBytes,
             now: context.now.boot)
     }

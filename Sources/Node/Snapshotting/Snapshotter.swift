@@ -10,7 +10,7 @@ public struct Snapshotter: ~Copyable {
     /// The snapshots that the directory held at the start, newest first.
     public private(set) var listed: [SnapshotSummary]
     /// The snapshot being written.
-    public private(set) var taking: SnapshotTaking?
+    public private(set) var taking: SnapshotInProgress?
     public var exports = SnapshotExports()
     public var unsaved = UnsavedGroups()
     /// What the archive has, and how far it is behind; nil without an archive.
@@ -227,7 +227,7 @@ public struct Snapshotter: ~Copyable {
 
     // MARK: Writing
 
-    mutating func begin(_ next: SnapshotTaking) {
+    mutating func begin(_ next: SnapshotInProgress) {
         invariant(taking == nil, "two snapshots are written at a time")
         invariant(groups[next.group].isWanted, "an unwanted snapshot is begun")
         groups[next.group].frozen = nil
@@ -236,7 +236,7 @@ public struct Snapshotter: ~Copyable {
     }
 
     /// Keeps an image at a backup's mark, which becomes the group's next snapshot.
-    mutating func freeze(_ next: SnapshotTaking) {
+    mutating func freeze(_ next: SnapshotInProgress) {
         groups[next.group].frozen = next
         groups[next.group].marked = (next.id, nil)
         groups[next.group].retryAt = Instant(nanoseconds: .min)

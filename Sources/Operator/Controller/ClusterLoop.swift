@@ -161,8 +161,8 @@ final class ClusterLoop {
         log("observation-failed", ["cluster": label, "error": "\(error)"])
         guard !(error is APIError) || failedPasses >= Self.failedPassesMin else { return }
         let obstacle =
-            error as? Obstacle
-            ?? Obstacle(
+            error as? ReconcileError
+            ?? ReconcileError(
                 reason: error is InvalidSpec ? "InvalidSpec" : "ObservationFailed",
                 description: "\(error)")
         let status = obstacle.status(

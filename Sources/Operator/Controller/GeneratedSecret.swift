@@ -25,7 +25,7 @@ struct GeneratedSecret {
         guard 1...2 ~= keys.count, keys.allSatisfy({ ClusterSecret($0) != nil }),
             let current = secret.text(Manifests.Key.password)
         else {
-            throw Obstacle(
+            throw ReconcileError(
                 reason: "InvalidCredentials",
                 description:
                     "Secret \(secret.name) needs a password, and one or two keys in cluster.secret")

@@ -9,7 +9,7 @@ extension Inventory {
     func perform(_ action: Action, nodes: NodeSurvey?) async throws {
         switch action {
         case .apply(let kind):
-            if let object = objects[kind], !owns(object) { throw Obstacle.foreign(object) }
+            if let object = objects[kind], !owns(object) { throw ReconcileError.foreign(object) }
             try await client.apply(kind.apiKind, manifests.object(kind), over: objects[kind])
         case .delete(let kind, let uid):
             try await client.delete(target(objects[kind], uid))
@@ -101,7 +101,7 @@ extension Inventory {
         let others = try await client.list(
             .claim, in: resource.namespace, selector: "\(Manifests.clusterLabel)!=\(resource.name)")
         if let claim = others.first(where: { names.contains($0.name) }) {
-            throw Obstacle.foreign(claim)
+            throw ReconcileError.foreign(claim)
         }
     }
 }

@@ -130,7 +130,7 @@ struct Inventory {
     private func getOwn(_ kind: Kind, _ name: String) async throws -> Object? {
         guard let object = try await get(kind, name) else { return nil }
         if owns(object) { return object }
-        guard resource.isTerminating else { throw Obstacle.foreign(object) }
+        guard resource.isTerminating else { throw ReconcileError.foreign(object) }
         return nil
     }
 

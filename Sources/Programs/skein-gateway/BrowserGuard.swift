@@ -11,7 +11,7 @@ struct BrowserGuard: RouterMiddleware {
     let isLocal: Bool
     /// `--allowed-host`, in lower case.
     let allowedHosts: [String]
-    let door: NodeDoor
+    let door: AnonymousAccess
 
     func handle(
         _ request: Request, context: RequestInfo,

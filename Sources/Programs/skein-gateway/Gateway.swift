@@ -133,7 +133,7 @@ struct Gateway: AsyncParsableCommand {
             node: node, secret: Parent.secret, settings, Tokens(tokens, logger),
             ClientCertificates(tls),
             logger: logger)
-        let door = NodeDoor(node: clients.anonymous.node, isUnprotected: unprotected)
+        let door = AnonymousAccess(node: clients.anonymous.node, isUnprotected: unprotected)
         let router = Router(context: RequestInfo.self, options: .autoGenerateHeadEndpoints)
         router.add(middleware: CallerAddresses(trustedProxies: trustedProxy))
         router.add(middleware: RequestLog(logger: requestLog))

@@ -22,7 +22,7 @@ struct WatchRoute: Sendable {
     }
 
     /// Counts a watcher for as long as its response exists.
-    private final class Seat: Sendable {
+    private final class WatcherSlot: Sendable {
         private let count: NIOLockedValueBox<Int>
 
         init(_ count: NIOLockedValueBox<Int>) {
@@ -47,7 +47,7 @@ struct WatchRoute: Sendable {
         let after =
             request.headers[HTTPField.Name("Last-Event-ID")!].flatMap { $0.isEmpty ? nil : $0 }
             ?? query["after"]
-        let seat = Seat(count)
+        let seat = WatcherSlot(count)
         guard count.withLockedValue({ $0 }) <= watchersMax else {
             var failure = Failure(
                 .serviceUnavailable, "this gateway has \(watchersMax) watchers already")

@@ -135,7 +135,7 @@ final class VerifyRun: @unchecked Sendable {
 
     private func note(_ error: any Error, of address: String) {
         lock.withLock { _ in
-            if error is VerifyTarget.Unsuitable {
+            if error is VerifyTarget.UnsupportedTarget {
                 obstacle = obstacle ?? "\(error)"
             } else {
                 timeline.note(failure: "\(error)", of: address, at: now)
@@ -183,7 +183,7 @@ final class VerifyRun: @unchecked Sendable {
                 wasUnqueued || reply.errorText == nil || VerifyTarget.isDenialInScript(text)
             outcome = hasRunInPart ? .unknown : .rejected(text)
             error = text
-            throw VerifyTarget.Unsuitable(connection.address, text)
+            throw VerifyTarget.UnsupportedTarget(connection.address, text)
         }
         (outcome, error) = (Outcome(of: reply), reply.errorText)
         // Any other error may have come after a part of the command took effect.
@@ -249,7 +249,7 @@ final class VerifyRun: @unchecked Sendable {
             let replies = try connection.node.call(all: keys.prefix(200).map { words("DEL", $0) })
             if let error = replies.compactMap(\.errorText).first {
                 guard VerifyTarget.isPermanent(error) else { throw ConnectionError(error) }
-                throw VerifyTarget.Unsuitable(connection.address, error)
+                throw VerifyTarget.UnsupportedTarget(connection.address, error)
             }
             keys = keys.dropFirst(replies.count)
             return keys.isEmpty

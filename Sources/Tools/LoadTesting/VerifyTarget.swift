@@ -110,7 +110,7 @@ struct VerifyTarget: Sendable {
                     // No run has this key.
                     let reply = try node.call(all: [words("DEL", VerifyRun.commonPrefix)])[0]
                     guard let error = reply.errorText else { return node }
-                    guard !Self.isPermanent(error) else { throw Unsuitable(address, error) }
+                    guard !Self.isPermanent(error) else { throw UnsupportedTarget(address, error) }
                     reasons.append("\(address) takes no writes: \(error)")
                 } catch let error as ConnectionError where !error.isAboutPassword {
                     reasons.append(error.description)
@@ -136,7 +136,7 @@ struct VerifyTarget: Sendable {
     }
 
     /// Such a reply, with what to do about it.
-    struct Unsuitable: Error, CustomStringConvertible {
+    struct UnsupportedTarget: Error, CustomStringConvertible {
         let description: String
 
         init(_ address: String, _ error: String) {

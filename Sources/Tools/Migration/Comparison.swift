@@ -25,7 +25,7 @@ final class Comparison {
     /// The keys of types that Skein does not have.
     private(set) var unsupported: Set<KeyName> = []
 
-    /// Whether JSON documents count as equal if they are alike: see `DocumentLikeness`. An export needs that, since it cannot
+    /// Whether JSON documents count as equal if they are alike: see `DocumentEquivalence`. An export needs that, since it cannot
     /// make RedisJSON hold the same bytes.
     private let acceptsLikeness: Bool
     /// The documents that were only alike.
@@ -179,7 +179,7 @@ final class Comparison {
         let texts = try ask(documents, in: database) { [words("JSON.GET") + [$0]] }
         let ownTexts = try target.perform(documents.map { words("JSON.GET") + [$0] }, in: database)
         for (at, name) in documents.enumerated()
-        where DocumentLikeness.areAlike(texts[at].first?.bytes ?? [], ownTexts[at].bytes ?? []) {
+        where DocumentEquivalence.areAlike(texts[at].first?.bytes ?? [], ownTexts[at].bytes ?? []) {
             alike.insert(KeyName(database: database, name: name))
             found[KeyName(database: database, name: name)] = nil
         }

@@ -29,7 +29,7 @@ public struct ArchiveFollow: ParsableCommand {
         if endWithInput { try exitAtEndOfInput() }
         Self.dieFirstWithoutMemory()
         let follower = try StandbyFollower(
-            ImportTarget(member, usesOtherNodes: false), url: archive, FollowerPulse(member)
+            ImportTarget(member, usesOtherNodes: false), url: archive, FollowerHeartbeat(member)
         ) {
             try encryption.keys?.keys ?? []
         }

@@ -31,7 +31,7 @@ final class StandbyFollower {
     private let target: ImportTarget
     private let url: String
     private let readKeys: () throws -> [[UInt8]]
-    private let pulse: FollowerPulse
+    private let pulse: FollowerHeartbeat
     /// The standby's cluster id, by which a promotion in the archive names it.
     private let identity: [UInt8]
     private var archive: ArchiveReader?
@@ -43,7 +43,7 @@ final class StandbyFollower {
 
     /// Shuts out all earlier followers.
     init(
-        _ target: ImportTarget, url: String, _ pulse: FollowerPulse,
+        _ target: ImportTarget, url: String, _ pulse: FollowerHeartbeat,
         readKeys: @escaping () throws -> [[UInt8]]
     )
         throws

@@ -79,7 +79,8 @@ extension Scenario {
         try stage.call(1, ClientCommand("SKEIN.TRANSFER", "2", "\(other)"))
         try stage.read(keys, times: 30, seconds: 15)
         let leaders = Set((1...UInt32(6)).map { stage.leader(of: $0) })
-        try stage.expect(leaders.count == 1, "the groups of one team have \(leaders.count) leaders")
+        try stage.expect(
+            leaders.count == 1, "the groups of one replica set have \(leaders.count) leaders")
         try stage.read(keys, times: 30, seconds: 20, inScripts: true)
         try stage.expect(
             stage.leader(of: hot[0]) != stage.leader(of: hot[1]), "one node leads both hot groups")

@@ -66,12 +66,15 @@ extension Scenario {
     }
 
     /// Waits until the groups are on these nodes, in the order of their slots, and checks that they stay.
-    private static func awaitTeams(_ stage: Stage, _ teams: [Int]...) throws(ScenarioError) {
+    private static func awaitReplicaSets(_ stage: Stage, _ replicaSets: [Int]...)
+        throws(ScenarioError)
+    {
         try stage.awaitBalance()
         let found = stage.placements
         try stage.expect(
-            found.count == teams.count && zip(found, teams).allSatisfy { $0.hasSuffix("on \($1)") },
-            "not on \(teams): \(found)")
+            found.count == replicaSets.count
+                && zip(found, replicaSets).allSatisfy { $0.hasSuffix("on \($1)") },
+            "not on \(replicaSets): \(found)")
         stage.pass(.seconds(4))
         try stage.expect(stage.placements == found, "\(found) became \(stage.placements)")
         stage.met("layouts that stayed")
@@ -82,13 +85,13 @@ extension Scenario {
         try stage.fill(stage.keys(inParts: 40), bytes: 1000)
         shape(stage, "split-share-size 7000")
         try stage.drain(4, "OFF")
-        try awaitTeams(stage, [1, 2, 3], [1, 2, 4], [1, 3, 4], [2, 3, 4])
+        try awaitReplicaSets(stage, [1, 2, 3], [1, 2, 4], [1, 3, 4], [2, 3, 4])
         try stage.drain(5, "OFF")
         stage.pass(.seconds(3))
         try stage.drain(6, "OFF")
-        try awaitTeams(stage, [1, 2, 3], [4, 5, 6])
+        try awaitReplicaSets(stage, [1, 2, 3], [4, 5, 6])
         for node in [3, 4, 5] { try stage.drain(node) }
-        try awaitTeams(stage, [1, 2, 6])
+        try awaitReplicaSets(stage, [1, 2, 6])
         let size = try stage.call(1, ClientCommand("DBSIZE"))
         try stage.expect(size == .integer(40), "DBSIZE: \(size.summary)")
     }
@@ -97,12 +100,12 @@ extension Scenario {
         try stage.connect(1, to: 1)
         try stage.fill(stage.keys(inParts: 28), bytes: 1000)
         shape(stage, "split-share-size 7000")
-        try awaitTeams(stage, [1, 2, 3], [4, 5, 6], [4, 5, 7], [4, 6, 7], [5, 6, 7])
+        try awaitReplicaSets(stage, [1, 2, 3], [4, 5, 6], [4, 5, 7], [4, 6, 7], [5, 6, 7])
         stage.kill(2)
         stage.pass(.seconds(5))
-        try awaitTeams(stage, [1, 3, 7], [4, 5, 6])
+        try awaitReplicaSets(stage, [1, 3, 7], [4, 5, 6])
         stage.start(2)
-        try awaitTeams(stage, [1, 3, 7], [2, 4, 5], [2, 4, 6], [2, 5, 6], [4, 5, 6])
+        try awaitReplicaSets(stage, [1, 3, 7], [2, 4, 5], [2, 4, 6], [2, 5, 6], [4, 5, 6])
     }
 
     private static func mergeLater(_ stage: Stage) throws(ScenarioError) {
@@ -115,7 +118,7 @@ extension Scenario {
         shape(stage, "merge-after 15 split-size 20000")
         try expectGroups(4, after: 8, "the initial groups merge at once")
         stage.pass(.seconds(8))
-        try awaitTeams(stage, [1, 2, 3])
+        try awaitReplicaSets(stage, [1, 2, 3])
         try stage.fill(keys, bytes: 3000)
         try expectGroups(2, after: 5, "no split by size")
         try stage.fill(keys, bytes: 1700)
@@ -145,7 +148,7 @@ extension Scenario {
         try stage.drain(3)
         try stage.fill(keys, bytes: 1000)
         shape(stage, "split-share-size 7000")
-        try awaitTeams(stage, [1], [2])
+        try awaitReplicaSets(stage, [1], [2])
         stage.met("shifted borders", times: try splits(inWaves: 3))
         try stage.expect(try splits(inWaves: 1) == 0, "the border follows every wave")
         try stage.fill([keys[0]], bytes: 15_000)

@@ -112,7 +112,7 @@ final class ArchiveSimulation: ArchiveRuntime, @unchecked Sendable {
         environment.runtime = self
         let archiver = Archiver(url: store.url, schedule, environment)
         process.archiver = archiver
-        process.workers = Archiver.Duty.allCases.map { (archiver.worker(for: $0), now) }
+        process.workers = Archiver.ThreadRole.allCases.map { (archiver.worker(for: $0), now) }
         processes.append(process)
     }
 

@@ -187,7 +187,9 @@ import Testing
             PlacementPlanner.next(map, conditions(nodes: 3, groups) { _ in GroupLoad() }) == nil)
     }
 
-    @Test func `a team has one leader, except for many scripts or redirected clients`() throws {
+    @Test func `a replica set has one leader, except for many scripts or redirected clients`()
+        throws
+    {
         var groups = groups(6, on: 3)
         var conditions = conditions(nodes: 3, groups) { _ in GroupLoad(rate: 50_000) }
         func leaders(scripts: Int) throws -> [UInt16] {

@@ -40,8 +40,8 @@ import Testing
             change.encode(into: &buffer)
             return try NodeChange(decoding: buffer.readable)
         }
-        func newcomer(_ name: String, _ storeID: UInt64) -> NodeChange.Newcomer {
-            NodeChange.Newcomer(
+        func newcomer(_ name: String, _ storeID: UInt64) -> NodeChange.JoiningNode {
+            NodeChange.JoiningNode(
                 name: name, host: "h", peerPort: 1, clientPort: 2, storeID: storeID)
         }
         var map = try Self.map()

@@ -86,7 +86,7 @@ import Testing
 
     @Test(arguments: ["abc", "ab"])
     func `a new node relieves only its own machine`(letters: String) throws {
-        let new = NodeChange.Newcomer(
+        let new = NodeChange.JoiningNode(
             name: "new", host: "h", peerPort: 1, clientPort: 1, storeID: 99, machine: "a")
         let after = try settle(map(letters), after: .add(new, replacing: nil))
         #expect(isApart(after, replicas: letters.count))
@@ -116,7 +116,7 @@ import Testing
         founded.encode(into: &bytes)
         let decoded = try ClusterMap(decoding: bytes.readable)
         #expect(decoded == founded)
-        let new = NodeChange.Newcomer(
+        let new = NodeChange.JoiningNode(
             name: "n", host: "h", peerPort: 1, clientPort: 1, storeID: 9, machine: "a")
         for change in [NodeChange.add(new, replacing: 1), .describe(1, zone: "z", machine: "a")] {
             bytes.removeAll()

@@ -61,7 +61,7 @@ struct ModelCluster {
 
     mutating func join(zone: String = "", host: String = "") throws {
         let id = map.lastNode + 1
-        let new = NodeChange.Newcomer(
+        let new = NodeChange.JoiningNode(
             name: "n\(id)", host: "h", peerPort: 1, clientPort: 1, storeID: UInt64(id),
             machine: host)
         try apply(.add(new, replacing: nil))

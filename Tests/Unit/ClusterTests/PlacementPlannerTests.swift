@@ -80,7 +80,7 @@ import Testing
         var map = try map((1...nodes).map { member(UInt16($0)) }, groups: groups)
         #expect(PlacementPlanner.next(map) == nil)
         for id in nodes + 1...nodes + 3 {
-            let new = NodeChange.Newcomer(
+            let new = NodeChange.JoiningNode(
                 name: "n\(id)", host: "h", peerPort: 1, clientPort: 1, storeID: UInt64(id))
             map = try #require(map.applying(.add(new, replacing: nil)))
             let (next, moves) = try settle(map)
@@ -89,7 +89,7 @@ import Testing
             // In a ring of five, a replica cannot pass between any two nodes.
             #expect(loads.max()! - loads.min()! <= (id % 3 == 2 ? 2 : 1), "\(loads)")
             #expect(loads.reduce(0, +) == min(id, 3) * groups)
-            // Besides the newcomer's share, only the groups of a ring move, whose teams change.
+            // Besides the newcomer's share, only the groups of a ring move, whose replica sets change.
             let share = (min(id, 3) * groups + id - 1) / id
             #expect(moves <= (id > 3 && id % 3 != 1 ? 2 : 1) * share, "\(moves) moves")
         }
@@ -133,7 +133,7 @@ import Testing
         var map = try map((1...3).map { member($0) }, groups: 9)
         #expect(PlacementPlanner.recipients(map) == [])
         for id in 4...5 {
-            let new = NodeChange.Newcomer(
+            let new = NodeChange.JoiningNode(
                 name: "n\(id)", host: "h", peerPort: 1, clientPort: 1, storeID: UInt64(id))
             map = try #require(map.applying(.add(new, replacing: nil)))
         }

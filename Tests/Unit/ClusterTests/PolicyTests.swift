@@ -15,7 +15,7 @@ extension ModelCluster {
             if id > 1 {
                 let store = ClusterMap.storeID(
                     random: 2 * UInt64(id), isWitness: letter.isUppercase)
-                let new = NodeChange.Newcomer(
+                let new = NodeChange.JoiningNode(
                     name: "n\(id)", host: "h", peerPort: 1, clientPort: 1, storeID: store)
                 try apply(.add(new, replacing: nil))
             }
@@ -76,7 +76,7 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
         #expect(cluster.regions(cluster.map.systemVoters) == "aaab")
     }
 
-    @Test func `one witness serves all teams of two data regions`() throws {
+    @Test func `one witness serves all replica sets of two data regions`() throws {
         let cluster = try ModelCluster("aaabbbC", ["survive": "region"])
         #expect(Set(cluster.voters) == [[1, 4, 7], [2, 5, 7], [3, 6, 7]])
     }
@@ -225,7 +225,7 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
 
     @Test func `regions and readers come back as they were written`() throws {
         var cluster = try ModelCluster("aaab", ["read-regions": "b"])
-        let new = NodeChange.Newcomer(
+        let new = NodeChange.JoiningNode(
             name: "n", host: "h", peerPort: 1, clientPort: 1, storeID: 99, machine: "m", region: "b"
         )
         let changes: [NodeChange] = [

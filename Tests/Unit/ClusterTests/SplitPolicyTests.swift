@@ -43,7 +43,7 @@ import Testing
         #expect(decide(1 << 24, 10...120) == "forced size 64")
     }
 
-    @Test func `without merges, groups are halved until the teams can share them`() throws {
+    @Test func `without merges, groups are halved until the replica sets can share them`() throws {
         #expect(try outcome(nodes: 5) { _ in GroupLoad(bytes: 1000, rate: 100) } == [0])
         for (nodes, groups) in [(4, 4), (5, 8), (6, 2), (8, 8), (9, 8), (12, 4)] {
             #expect(try outcome(nodes: nodes) { _ in GroupLoad(bytes: 4 << 20) }.count == groups)

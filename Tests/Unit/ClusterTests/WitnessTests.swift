@@ -62,7 +62,7 @@ import Testing
     }
 
     @Test func `a witness makes way for a node with keys, and stands in for one`() throws {
-        let new = NodeChange.Newcomer(
+        let new = NodeChange.JoiningNode(
             name: "new", host: "h", peerPort: 1, clientPort: 1, storeID: 99)
         var map = try settled(try founded("nnN").applying(.add(new, replacing: nil)))
         #expect(shapes(map) == ["3+0"])

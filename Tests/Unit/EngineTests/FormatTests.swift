@@ -287,7 +287,7 @@ import Testing
         #expect(decoded == map)
     }
 
-    private static let newcomer = NodeChange.Newcomer(
+    private static let newcomer = NodeChange.JoiningNode(
         name: "n2", host: "h", peerPort: 1, clientPort: 2, storeID: 3)
 
     @Test(

@@ -101,7 +101,7 @@ import Testing
         try check("request.transfer", OperatorRequest.transfer(to: 300))
         try check("request.split", OperatorRequest.split(at: HashSlot(300)))
         try check("request.suggestSplit", OperatorRequest.suggestSplit(group: 1, at: HashSlot(2)))
-        let newcomer = NodeChange.Newcomer(
+        let newcomer = NodeChange.JoiningNode(
             name: "n", host: "h", peerPort: 1, clientPort: 2, storeID: 3, machine: "m", region: "r")
         let changes: [NodeChange] = [
             .add(newcomer, replacing: 4), .leave(1), .remove(1), .raise(version: 7),

@@ -156,7 +156,7 @@ import Testing
 
     @Test func `a directory of an older build is refused with the reason`() {
         let error = #expect(throws: StartError.self) {
-            try NodeBeginning(
+            try InitialNodeState(
                 Configuration(), versions: Hello.versions,
                 [NodeRecord.bound([3]).encode().copyBytes()])
         }
@@ -187,7 +187,7 @@ import Testing
         var configuration = Configuration()
         configuration.nodeName = "n1"
         #expect(throws: StartError.otherProcessor) {
-            try NodeBeginning(configuration, versions: 1...1, [record.encode().copyBytes()])
+            try InitialNodeState(configuration, versions: 1...1, [record.encode().copyBytes()])
         }
     }
 }

@@ -45,14 +45,16 @@ struct ControllerTests {
     }
 
     @Test func `foreign objects are neither adopted nor overwritten`() async throws {
-        await #expect(throws: Obstacle.self) { try await read(["configmaps": [:]]) }
+        await #expect(throws: ReconcileError.self) { try await read(["configmaps": [:]]) }
         let claims: JSON = ["items": .array([["metadata": ["name": "data-a-2"]]])]
         let inventory = try await read(["services": [:], escaped("!=a"): claims])
         #expect(inventory.observation(now: 0).objects.isEmpty)
         for action in [
             Action.apply(.clientService), .applyStatefulSet(replicas: 3, storageBytes: 1, nil),
         ] {
-            await #expect(throws: Obstacle.self) { try await inventory.perform(action, nodes: nil) }
+            await #expect(throws: ReconcileError.self) {
+                try await inventory.perform(action, nodes: nil)
+            }
         }
     }
 

@@ -95,7 +95,7 @@ extension Replica {
         return true
     }
 
-    /// Takes a node's updates on its waiting clients: see `WaiterNews`.
+    /// Takes a node's updates on its waiting clients: see `WaiterUpdate`.
     ///
     /// - Parameter refusal: why commands that add data must not do so now.
     public mutating func receive(
@@ -104,7 +104,7 @@ extension Replica {
     ) throws(DecodeError) {
         invariant(isLeader, "a follower is told who waits")
         if waiters.term != core.term { waiters = Waiters(term: core.term) }
-        waiters.makesOffers = clusterVersion >= WaiterNews.offersSince
+        waiters.makesOffers = clusterVersion >= WaiterUpdate.offersSince
         try waiters.receive(
             news: news, from: origin, refusing: refusal, now: now, core, &state, &delivery)
     }

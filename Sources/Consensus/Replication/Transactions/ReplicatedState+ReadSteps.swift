@@ -180,7 +180,7 @@ extension ReplicatedState {
             since: LogTime(time: time, ahead: context.keyspace.ahead),
             limits: context.keyspace.limits)
         let circumstances = Array(
-            repeating: TransactionTable.Circumstances(time: time, seed: 0), count: count)
+            repeating: TransactionTable.ExecutionInputs(time: time, seed: 0), count: count)
         let growth = speculate(operations, circumstances, behind: part, keepsScripts: false)
         return growth == nil ? .unavailable : .done
     }

@@ -6,7 +6,7 @@ internal import Store
 
 // Applies the steps of cross-group transactions.
 extension ReplicatedState {
-    private typealias Circumstances = TransactionTable.Circumstances
+    private typealias ExecutionInputs = TransactionTable.ExecutionInputs
 
     /// Applies a checked step, and appends the reply to `context.reply`.
     mutating func applyStep(_ bytes: Span<UInt8>) {
@@ -85,12 +85,12 @@ extension ReplicatedState {
 
     /// Replies to operations whose keys the part has locked, and adds their writes to it.
     private mutating func extend(_ part: inout TransactionTable.Part, by operations: Span<UInt8>) {
-        var all: [Circumstances] = []
+        var all: [ExecutionInputs] = []
         var replies = 0
         var kept = 0
         var isWatching = false
         Operation.forEach(in: operations) { operation, command, spec, _ in
-            let circumstances = Circumstances(
+            let circumstances = ExecutionInputs(
                 time: time(for: command, spec, in: &part), seed: context.random.next())
             all.append(circumstances)
             if operation.use.isKept { kept += 1 }
@@ -140,7 +140,7 @@ extension ReplicatedState {
     ///
     /// - Returns: the bytes that the operations have allocated, which stay counted; nil if one was refused for memory.
     mutating func speculate(
-        _ operations: Span<UInt8>, _ circumstances: [TransactionTable.Circumstances],
+        _ operations: Span<UInt8>, _ circumstances: [TransactionTable.ExecutionInputs],
         behind part: TransactionTable.Part, keepsScripts: Bool
     ) -> Int? {
         let events = context.events.take()
@@ -246,7 +246,7 @@ extension ReplicatedState {
 
     private mutating func execute(
         _ operation: Operation, _ command: Request, _ spec: CommandSpec,
-        _ circumstances: Circumstances,
+        _ circumstances: ExecutionInputs,
         of part: TransactionTable.Part, replies: Bool
     ) {
         let time = context.keyspace.logTime

@@ -25,14 +25,14 @@ struct TransactionTable {
         var allSince: Int64?
         /// The prepared writes, as a list of `Operation`, and what each of them is executed with.
         var writes: [UInt8] = []
-        var circumstances: [Circumstances] = []
+        var circumstances: [ExecutionInputs] = []
         /// What the writes will allocate at the commit. A leader leaves that free. Not replicated state.
         var reservedBytes = 0
 
         var byteCount: Int { writes.count + 16 * (keys.count + circumstances.count) + 64 }
     }
 
-    struct Circumstances {
+    struct ExecutionInputs {
         var time: Int64
         var seed: UInt64
     }
@@ -217,7 +217,7 @@ extension TransactionTable.Part {
         Operation.forEach(in: list) { _, _, _, _ in count += 1 }
         for _ in 0..<count {
             circumstances.append(
-                TransactionTable.Circumstances(time: try reader.read(), seed: try reader.read()))
+                TransactionTable.ExecutionInputs(time: try reader.read(), seed: try reader.read()))
         }
     }
 }

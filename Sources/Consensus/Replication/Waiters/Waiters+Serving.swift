@@ -18,7 +18,7 @@ extension Waiters {
         replied(try NumberSet(from: &reader), by: origin, epoch: epoch)
         heard(from: origin.node, now: now)
         while reader.remaining > 0 {
-            let kind: WaiterNews = try reader.readCase("waiter")
+            let kind: WaiterUpdate = try reader.readCase("waiter")
             let number = try reader.readVarint()
             guard number > 0, number < NumberSet.numberMax else { throw .invalid("waiter number") }
             let id = WaiterID(origin: origin, number: number)

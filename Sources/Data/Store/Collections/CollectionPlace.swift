@@ -30,7 +30,7 @@ public struct CollectionPlace {
 
     /// A value created without a key. Handles made before the value moves to a key share this
     /// object, and find the key's item through it afterwards.
-    final class Newborn {
+    final class DetachedValue {
         var home: Home?
         var own: OpenItem?
 
@@ -39,7 +39,7 @@ public struct CollectionPlace {
         deinit { own?.destroy() }
     }
 
-    private let newborn: Newborn?
+    private let newborn: DetachedValue?
     let home: Home?
     private let part: Item?
 
@@ -65,7 +65,7 @@ public struct CollectionPlace {
 
     init(own: OpenItem) {
         home = nil
-        newborn = Newborn(own)
+        newborn = DetachedValue(own)
         part = nil
     }
 

@@ -45,7 +45,7 @@ struct ImageState: ~Copyable {
     private(set) var numbers = InlineArray<16, Int> { $0 }
     /// Heap bytes in use only because of the image.
     var bytes = 0
-    /// Heap bytes of trees that both a kept copy and an item count: see `Keeping.counted`.
+    /// Heap bytes of trees that both a kept copy and an item count: see `ValueRetention.counted`.
     private(set) var countedTwice = 0
 
     /// Bytes of long strings that kept copies share with their keys. `bytes` leaves them out, but a change copies them.
@@ -113,7 +113,7 @@ struct ImageState: ~Copyable {
     // MARK: Keeping
 
     /// What happens to an item's value when the item is kept.
-    enum Keeping {
+    enum ValueRetention {
         /// The value stays in the item, because it is about to be changed.
         case shared
         /// The value moves to the kept copy, because the item is about to get another one.
@@ -178,7 +178,7 @@ struct ImageState: ~Copyable {
 
     /// Call this before changing a key. Returns whether the key was kept.
     @discardableResult
-    mutating func keep(_ open: OpenItem, _ site: Keyspace.Site, _ keeping: Keeping) -> Bool {
+    mutating func keep(_ open: OpenItem, _ site: Keyspace.Site, _ keeping: ValueRetention) -> Bool {
         let item = open.item
         let site = original(site)
         guard mustKeep(site, item.key) else { return false }

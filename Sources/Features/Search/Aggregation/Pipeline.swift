@@ -42,13 +42,13 @@ public struct Pipeline {
         // The fields of `LOAD *` take the place of what the index has.
         if loadsAll, !definition.isJSON { selection.implicitLoads = [] }
         result.names = columns.names
-        head = stages.first { !($0 is Evaluation) } as? Arrangement
+        head = stages.first { !($0 is Evaluation) } as? SortStage
         if head?.keys.isEmpty == false { head = nil }
         head?.isStreaming = true
     }
 
     /// The first stage that depends on other rows, if it only counts them.
-    private var head: Arrangement?
+    private var head: SortStage?
 
     /// Whether the rows must arrive in order, and results are available before the input has ended.
     public var isStreaming: Bool { head != nil }
@@ -84,7 +84,7 @@ public struct Pipeline {
                 keys.append(try SortKey(from: &words, &columns))
             }
             // Redis refuses a second one.
-            if arrangement().hasSortBy { stages.append(Arrangement()) }
+            if arrangement().hasSortBy { stages.append(SortStage()) }
             let arrangement = arrangement()
             (arrangement.keys, arrangement.hasSortBy) = (keys, true)
             arrangement.count = most.map { min($0, 1 << 60) } ?? arrangement.count
@@ -130,9 +130,9 @@ public struct Pipeline {
 
     /// The arrangement since the last `GROUPBY`, after adding one if need be. As in Redis, `SORTBY` and `LIMIT` are one step,
     /// even with others between them.
-    private mutating func arrangement() -> Arrangement {
-        if let last = stages.last(where: { !($0 is Evaluation) }) as? Arrangement { return last }
-        let added = Arrangement()
+    private mutating func arrangement() -> SortStage {
+        if let last = stages.last(where: { !($0 is Evaluation) }) as? SortStage { return last }
+        let added = SortStage()
         stages.append(added)
         return added
     }
@@ -169,7 +169,7 @@ public struct Pipeline {
                 work.spend(200)
                 try pass(try stages[at].emit(&work), from: at + 1, &work)
             } else {
-                result.total = (stages.last { $0 is Arrangement } as? Arrangement)?.total ?? 0
+                result.total = (stages.last { $0 is SortStage } as? SortStage)?.total ?? 0
                 return true
             }
         }

@@ -110,7 +110,7 @@ final class Grouping: Stage {
 }
 
 /// `SORTBY` and `LIMIT`.
-final class Arrangement: Stage {
+final class SortStage: Stage {
     private struct Entry: Comparable {
         let record: Record
         let keys: [SortKey]

@@ -29,8 +29,8 @@ struct Retrieval {
     private var isContentRequired = false
     private var repetitions = 0
     /// The rows by `Row.rank`, and for KNN with `SORTBY` then by their sort keys.
-    private var best: BestRows?
-    private var resorted: BestRows?
+    private var best: TopRows?
+    private var resorted: TopRows?
     /// The place in `rows` of each key whose content is awaited.
     private var awaited: [[UInt8]: Int] = [:]
     /// The number of matches, or of the nearest rows.
@@ -127,9 +127,9 @@ struct Retrieval {
         (total, rowBytes) = (0, 0)
         rows = []
         awaited = [:]
-        best = ranking.bestCount.map { BestRows(capacity: $0, isDescending: ranking.isDescending) }
+        best = ranking.bestCount.map { TopRows(capacity: $0, isDescending: ranking.isDescending) }
         if ranking.isNearest, selection.sortBy != nil {
-            resorted = BestRows(
+            resorted = TopRows(
                 capacity: selection.count ?? .max, isDescending: selection.isDescending)
         }
         let isEager =

@@ -12,7 +12,7 @@ final class TagValuesJob: Job {
     private var round: Round?
     private var arrived: [Row] = []
     private var seen: Set<[UInt8]> = []
-    private var sorted = BestRows(capacity: .max, isDescending: false)
+    private var sorted = TopRows(capacity: .max, isDescending: false)
     private var descending: [[UInt8]] = []
     private(set) var byteCount = 0
 

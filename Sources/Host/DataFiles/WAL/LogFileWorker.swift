@@ -48,7 +48,7 @@ struct LogWorker: ~Copyable {
     private static let fillBytes = 256 << 10
 
     /// The process is stopping while the disk is full: the queue cannot be written.
-    private struct GivenUp: Error {}
+    private struct WriteAbandoned: Error {}
 
     init(
         _ directory: DataDirectory, options: LogThread.Options, monitor: Monitor<LogThread.State>,
@@ -111,7 +111,7 @@ struct LogWorker: ~Copyable {
         guard !hasEnded else { return }
         do { try body(&self) } catch {
             hasEnded = true
-            // After `GivenUp`, everything that was written is reported already.
+            // After `WriteAbandoned`, everything that was written is reported already.
             if let error = error as? FileError { report(.failed(error)) }
         }
     }
@@ -295,7 +295,7 @@ struct LogWorker: ~Copyable {
         options.syncFinished(bootInstant())
         let retry = monotonicNanoseconds() + Self.second
         let stop = monitor.wait(deadline: retry) { $0.isStopping ? true : nil } ?? false
-        if stop { throw GivenUp() }
+        if stop { throw WriteAbandoned() }
         options.syncStarted(bootInstant())
     }
 

@@ -6,7 +6,7 @@ public import Replication
 
 /// This node's clients that wait in blocking commands for keys of one group.
 ///
-/// The group's leader is told which clients start and stop waiting (`WaiterNews`). Everything is retransmitted when the
+/// The group's leader is told which clients start and stop waiting (`WaiterUpdate`). Everything is retransmitted when the
 /// leader or the link changes. The reply comes from this node's replica or from the leader. A wait that ends early
 /// stays here until the leader confirms that no element is in flight to the client.
 ///
@@ -59,7 +59,7 @@ public struct BlockedClients: ~Copyable {
     private var replied = NumberSet()
     private var nextRange = 0
     /// What the leader has not been told yet.
-    private var news = Deque<(kind: WaiterNews, number: UInt64)>()
+    private var news = Deque<(kind: WaiterUpdate, number: UInt64)>()
     /// Incremented whenever everything is retransmitted.
     private var epoch: UInt64 = 1
     /// The newest wait that the leader was told of in this epoch, and the age that was reported for it.
@@ -268,7 +268,7 @@ public struct BlockedClients: ~Copyable {
             // The wait was over before the leader was told of it.
             guard let client = clients[number] else { continue }
             let age = reportAge(since: client.since, now: now)
-            WaiterNews.encodeBeginning(of: number, waited: age, client.bytes.span, into: &output)
+            WaiterUpdate.encodeBeginning(of: number, waited: age, client.bytes.span, into: &output)
         }
         return true
     }

@@ -70,7 +70,7 @@ extension Clients {
     }
 
     /// Why EXEC does not start its transaction.
-    private enum Obstacle {
+    private enum ExecRefusal {
         case error(String)
         /// The null reply, which makes the client start over.
         case conflict
@@ -79,13 +79,13 @@ extension Clients {
         /// It waits behind other commands, which last got a reply at this time.
         case queueFull(progressAt: Instant)
 
-        static func abort(_ reason: String) -> Obstacle {
+        static func abort(_ reason: String) -> ExecRefusal {
             .error("EXECABORT Transaction discarded because of: \(reason)")
         }
     }
 
     /// Ends the transaction with the obstacle's reply, unless it only has to wait.
-    private mutating func stop(_ index: Int, at obstacle: Obstacle, _ context: inout NodeContext)
+    private mutating func stop(_ index: Int, at obstacle: ExecRefusal, _ context: inout NodeContext)
         -> NodeCommandStep?
     {
         let step: NodeCommandStep?
@@ -105,7 +105,7 @@ extension Clients {
     /// The checks that do not depend on the transaction's group, the permissions among them.
     private mutating func check(
         _ index: Int, _ transaction: TransactionQueue, isOnce: Bool, _ context: inout NodeContext
-    ) -> Obstacle? {
+    ) -> ExecRefusal? {
         if let reason = takeRefusal(index) { return .error(reason) }
         if transaction.crossesSlots, !context.configuration.crossSlot {
             return .error("\(Redirects.crossSlot)")
@@ -145,7 +145,7 @@ extension Clients {
         _ index: Int, _ transaction: TransactionQueue, prefixCount: Int, to group: GroupID?,
         _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
-    ) -> Obstacle? {
+    ) -> ExecRefusal? {
         let watched = sessions[index].watched
         if group == nil, !sessions[index].maySpanGroups(context) {
             // A split since WATCH may have separated the keys.

@@ -18,7 +18,7 @@ extension Dispatcher {
         mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
-        let slot = spec.flags.contains(.readonly) ? nil : ScriptHabits.slot(of: request)
+        let slot = spec.flags.contains(.readonly) ? nil : ScriptWriteStatistics.slot(of: request)
         // A script that may write is refused when memory is short, whether it does or not.
         var isRead =
             slot.map { habits.isRead($0) && context.growthRefusal(in: group) == nil } ?? true

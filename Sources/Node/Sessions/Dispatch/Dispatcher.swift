@@ -27,7 +27,7 @@ enum ExecutionStop: Equatable {
 struct Dispatcher: ~Copyable {
     var waiting = WaitingSessions()
     var monitors = Monitors()
-    var habits = ScriptHabits()
+    var habits = ScriptWriteStatistics()
     var costs = CommandCosts()
     var ownSlots = OwnSlots()
     /// The number of the current turn, and of the last one in which a session used up its slice.

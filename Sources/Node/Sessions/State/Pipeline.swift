@@ -61,7 +61,7 @@ public struct Pipeline: ~Copyable {
     var refusal: String?
     /// The large command in progress runs a script.
     var sendsScript = false
-    /// A script in the log whose reply tells whether it has written: see `ScriptHabits`.
+    /// A script in the log whose reply tells whether it has written: see `ScriptWriteStatistics`.
     var observedScript: (slot: UInt8, ticket: UInt32)?
     /// The current command waits for its change of the cluster's settings, and the connection closes after its reply.
     var changesSettings = false, closesAfterCommand = false

@@ -64,7 +64,7 @@ public final class Archiver: Sendable {
     }
 
     /// The archiver's threads. If several fail, the first one's error is reported.
-    enum Duty: String, CaseIterable {
+    enum ThreadRole: String, CaseIterable {
         case logs, keys, owner, heartbeat, bases, scrubbing, pruning, verification
 
         /// Whether its failure means that nothing can be archived from this machine.
@@ -77,7 +77,7 @@ public final class Archiver: Sendable {
     private struct State {
         var writer: ArchiveWriter?
         var progress: ArchiveProgress
-        var failures: [Duty: (error: any Error, since: Int64)] = [:]
+        var failures: [ThreadRole: (error: any Error, since: Int64)] = [:]
     }
 
     /// Shorter failures, as during an election, are not reported.
@@ -102,7 +102,7 @@ public final class Archiver: Sendable {
 
     /// Runs until the process exits. Throws only if it cannot start its threads.
     public func run() throws -> Never {
-        for duty in Duty.allCases {
+        for duty in ThreadRole.allCases {
             try Thread(name: duty.rawValue) { [self] in
                 let step = worker(for: duty)
                 while true { environment.runtime.sleep(milliseconds: step()) }
@@ -121,7 +121,7 @@ public final class Archiver: Sendable {
 
     // MARK: Workers
 
-    func worker(for duty: Duty) -> Worker {
+    func worker(for duty: ThreadRole) -> Worker {
         let (cluster, readKeys, schedule, url) = (
             environment.connect(), environment.readKeys, schedule, url
         )
@@ -152,7 +152,7 @@ public final class Archiver: Sendable {
 
     /// Runs a new task for each writer.
     private func worker(
-        _ duty: Duty, every milliseconds: Int64,
+        _ duty: ThreadRole, every milliseconds: Int64,
         _ makeTask: @escaping (ArchiveWriter) -> any ArchiverTask
     ) -> Worker {
         var running: (writer: ArchiveWriter, task: any ArchiverTask)?
@@ -178,7 +178,7 @@ public final class Archiver: Sendable {
     // MARK: Reports
 
     /// Records whether a duty's last step has failed. Losing the archive to another archiver is not a failure.
-    func note(_ error: (any Error)?, in duty: Duty) {
+    func note(_ error: (any Error)?, in duty: ThreadRole) {
         let now = environment.runtime.now
         state.withLock { state in
             let since = state.failures[duty]?.since ?? now
@@ -256,7 +256,7 @@ public final class Archiver: Sendable {
     var report: ArchiveProgress {
         let (progress, failures) = state.withLock { ($0.progress, $0.failures) }
         var report = progress
-        for duty in Duty.allCases.reversed() {
+        for duty in ThreadRole.allCases.reversed() {
             guard let (error, since) = failures[duty],
                 environment.runtime.now - since >= Self.failureMilliseconds
             else { continue }

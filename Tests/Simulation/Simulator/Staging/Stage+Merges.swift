@@ -70,7 +70,7 @@ extension Stage {
         }
     }
 
-    /// Makes sure that groups 1 and 2 have different leaders. The planner gives a team's groups one leader again within seconds.
+    /// Makes sure that groups 1 and 2 have different leaders. The planner gives a replica set's groups one leader again within seconds.
     func separateLeaders() throws(ScenarioError) {
         try insist(until: "groups 1 and 2 to have different leaders") {
             let leaders = (1...simulation.options.groups).compactMap { leader(of: UInt32($0)) }

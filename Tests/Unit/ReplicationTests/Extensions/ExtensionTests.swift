@@ -158,7 +158,7 @@ import Tiering
         let sources = SlotRange.even(groups: 3).enumerated().map {
             ClusterMap.Group(id: UInt32($0 + 1), slots: $1, placement: Placement(founders: [1]))
         }
-        let division = Redivision(of: sources, seed: Self.seed)
+        let division = Repartitioner(of: sources, seed: Self.seed)
         division.state.context.keyspace.register(Self.extensions)
         for source in sources {
             let image = try Group(source.id, source.slots).filled().image()

@@ -8,7 +8,7 @@ struct Slice {
     private(set) var loader: RowLoader
     private(set) var reply: SliceReply
     /// Nil if all matches are returned.
-    private var best: BestRows?
+    private var best: TopRows?
     /// The bytes of the rows, without what `loader` has counted.
     private var rowBytes = 0
     /// `INKEYS`, with their positions.
@@ -23,7 +23,7 @@ struct Slice {
         reply = SliceReply(.served, next: request.range.lowerBound)
         reply.statistics.matches = request.kind == .statistics ? plan.leaves.map { _ in 0 } : []
         if request.positions.isEmpty, let count = plan.ranking.bestCount {
-            best = BestRows(capacity: count, isDescending: plan.ranking.isDescending)
+            best = TopRows(capacity: count, isDescending: plan.ranking.isDescending)
         }
         var keys: [(key: [UInt8], position: UInt64)] = []
         for key in plan.selection.keys { keys.append((key, keyspace.inspect(key.span, in: 0).0)) }

@@ -85,7 +85,7 @@ extension Row {
 }
 
 /// The top N rows by `Row.rank`. Ties are broken by key, so the result does not depend on the order of arrival.
-public struct BestRows {
+public struct TopRows {
     private struct Ranked: Comparable {
         let row: Row
         let isDescending: Bool

@@ -2,12 +2,12 @@ internal import Kubernetes
 internal import Reconciliation
 
 /// Something that the operator cannot work around. The status shows it.
-struct Obstacle: Error, CustomStringConvertible {
+struct ReconcileError: Error, CustomStringConvertible {
     let reason: String
     let description: String
 
-    static func foreign(_ object: Object) -> Obstacle {
-        Obstacle(
+    static func foreign(_ object: Object) -> ReconcileError {
+        ReconcileError(
             reason: "NameInUse",
             description:
                 "\(object.kind.name) \(object.name) exists and does not belong to this cluster")

@@ -1,7 +1,7 @@
 public import Skein
 
 /// Whom the node serves without authentication. The node is asked at most once a second, for all callers.
-public actor NodeDoor {
+public actor AnonymousAccess {
     public enum State: Sendable { case needsLogin, protected, open }
 
     /// What a caller from elsewhere is told in protected mode.

@@ -3,7 +3,7 @@ internal import JSONStore
 
 /// Compares JSON documents as far as RedisJSON preserves them. It parses about a tenth of all doubles to a neighboring value, and
 /// deleting a member of an object moves the last member into its place.
-enum DocumentLikeness {
+enum DocumentEquivalence {
     /// The difference between two doubles that still counts as equal, in units of their last place.
     private static let ulpsMax = 4.0
 

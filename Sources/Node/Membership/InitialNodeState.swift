@@ -6,7 +6,7 @@ internal import Raft
 public import Settings
 
 /// A node's initial state, read from its WAL records and validated against the configuration before anything starts.
-public struct NodeBeginning {
+public struct InitialNodeState {
     public let history: NodeHistory
     let members: [Roster.Member]
     let me: Roster.Member

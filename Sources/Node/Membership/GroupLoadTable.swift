@@ -5,7 +5,7 @@ internal import Planning
 internal import Slots
 
 /// This node's view of the size and load of every group, plus the cool-downs of recent replica moves.
-struct LoadBoard {
+struct GroupLoadTable {
     /// The newest report of each group.
     private(set) var reports: [UInt32: LoadReport] = [:]
     /// The planner must run again even though the map has not changed.

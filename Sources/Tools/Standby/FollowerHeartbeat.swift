@@ -6,7 +6,7 @@ internal import UV
 
 /// Tells the node every second that its follower works, however long a replay takes. Without that, the node replaces it, on
 /// another machine if there is one.
-final class FollowerPulse: Sendable {
+final class FollowerHeartbeat: Sendable {
     let storage = StorageWatch()
     /// When the follower gives up on this machine, in milliseconds of the monotonic clock.
     private let deadline = Mutex(Int64.max)

@@ -12,7 +12,7 @@ public import Tiering
 /// Keys carry over, and what each part keeps in `merging`: scripts and client sessions. What concerns the old nodes' commands does not: deduplication, reassembly
 /// and transactions, which are resolved first. Key affinity is relearned. Etcd tenants join the keys of their slots, and the new
 /// cluster splits them off again.
-public final class Redivision {
+public final class Repartitioner {
     private let seed: SipHash
     private let sources: [ClusterMap.Group]
     /// The source that is being loaded. After the last one, its keyspace has all keys.

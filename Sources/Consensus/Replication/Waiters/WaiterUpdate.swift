@@ -11,7 +11,7 @@ public import Bytes
 /// A node tells everything again when another node leads, over a new link, and what has had no reply for
 /// long. So a leader ignores what it knows. The first two begin a new epoch: a reply that ends a wait names
 /// the epoch, because the next leader may serve a client whose wait an earlier one ended.
-public enum WaiterNews: UInt8 {
+public enum WaiterUpdate: UInt8 {
     /// A client waits.
     case begins = 0
     /// The time is over, or CLIENT UNBLOCK was called. The leader replies when it is certain that no entry
@@ -28,7 +28,7 @@ public enum WaiterNews: UInt8 {
     public static func encodeBeginning(
         of number: UInt64, waited: Interval, _ command: Span<UInt8>, into bytes: inout ByteBuffer
     ) {
-        bytes.append(WaiterNews.begins.rawValue)
+        bytes.append(WaiterUpdate.begins.rawValue)
         bytes.append(varint: number)
         bytes.append(varint: UInt64(max(0, waited.nanoseconds / 1000)))
         bytes.append(lengthPrefixed: command)

@@ -1,13 +1,13 @@
 /// Which nodes may hold a group together: never two of one host, witnesses only as a minority, in the regions
 /// that the policy wants, in as many zones as there are, and with no witness where a node with keys would do.
-public struct TeamRules: Sendable {
+public struct ReplicaSetRules: Sendable {
     let replicationFactor: Int
-    /// The nodes of a team: `replicationFactor`, if there are enough.
+    /// The nodes of a replica set: `replicationFactor`, if there are enough.
     var width: Int { best.count }
 
     private let regions: RegionRules
     private let members: [UInt16: ClusterMap.Member]
-    /// The best team of all nodes, which the others must equal.
+    /// The best replica set of all nodes, which the others must equal.
     private(set) var best: [UInt16] = []
 
     public init(
@@ -62,38 +62,39 @@ public struct TeamRules: Sendable {
     }
 
     /// Lower is better.
-    public func flaws(of team: [UInt16]) -> (regions: Int, crowding: Int, witnesses: Int) {
-        let cost = team.indices.reduce(0) {
-            $0 + regionCost(of: team[$1], beside: Array(team[..<$1]))
+    public func flaws(of replicaSet: [UInt16]) -> (regions: Int, crowding: Int, witnesses: Int) {
+        let cost = replicaSet.indices.reduce(0) {
+            $0 + regionCost(of: replicaSet[$1], beside: Array(replicaSet[..<$1]))
         }
-        let crowded = team.reduce(0) { $0 + crowding(of: $1, beside: team) }
-        return (cost, crowded, team.count(where: isWitness))
+        let crowded = replicaSet.reduce(0) { $0 + crowding(of: $1, beside: replicaSet) }
+        return (cost, crowded, replicaSet.count(where: isWitness))
     }
 
-    /// Whether these nodes are as good a team as the cluster can have.
-    func isSound(_ team: [UInt16]) -> Bool {
-        team.count == width && outnumberWitnesses(team) && flaws(of: team) <= flaws(of: best)
-            && !team.contains { sharesMachine($0, with: team) }
+    /// Whether these nodes are as good a replica set as the cluster can have.
+    func isSound(_ replicaSet: [UInt16]) -> Bool {
+        replicaSet.count == width && outnumberWitnesses(replicaSet)
+            && flaws(of: replicaSet) <= flaws(of: best)
+            && !replicaSet.contains { sharesMachine($0, with: replicaSet) }
     }
 
-    /// The best team of these nodes, which may be incomplete. Of equally good nodes it takes the first.
+    /// The best replica set of these nodes, which may be incomplete. Of equally good nodes it takes the first.
     func pick(from nodes: [UInt16]) -> [UInt16] {
-        var team: [UInt16] = []
-        while team.count < replicationFactor {
-            let ranked = nodes.enumerated().filter { fits($1, beside: team) }.map {
+        var replicaSet: [UInt16] = []
+        while replicaSet.count < replicationFactor {
+            let ranked = nodes.enumerated().filter { fits($1, beside: replicaSet) }.map {
                 (
-                    regionCost(of: $1, beside: team), crowding(of: $1, beside: team),
+                    regionCost(of: $1, beside: replicaSet), crowding(of: $1, beside: replicaSet),
                     isWitness($1) ? 1 : 0, $0
                 )
             }
             guard let (_, _, _, at) = ranked.min(by: <) else { break }
-            team.append(nodes[at])
+            replicaSet.append(nodes[at])
         }
-        return team
+        return replicaSet
     }
 
-    /// A sound team of these nodes. It draws on the largest regions, zones and hosts, so that the rest can form teams, too.
-    func soundTeam(from nodes: [UInt16]) -> [UInt16]? {
+    /// A sound replica set of these nodes. It draws on the largest regions, zones and hosts, so that the rest can form replica sets, too.
+    func soundReplicaSet(from nodes: [UInt16]) -> [UInt16]? {
         let known = nodes.compactMap { members[$0] }
         let zones = Dictionary(grouping: known.filter { !$0.zone.isEmpty }, by: \.zone)
         let hosts = Dictionary(grouping: known.filter { !$0.machine.isEmpty }, by: \.machine)
@@ -105,10 +106,10 @@ public struct TeamRules: Sendable {
         return [ranked.sorted(by: <).map(\.3), nodes].lazy.map(pick).first(where: isSound)
     }
 
-    /// How many of these nodes could be in one sound team, if the right nodes joined them.
+    /// How many of these nodes could be in one sound replica set, if the right nodes joined them.
     func usableTogether(_ nodes: [UInt16]) -> Int {
-        var team = pick(from: nodes)
-        while flaws(of: team) > flaws(of: best) { team.removeLast() }
-        return team.count
+        var replicaSet = pick(from: nodes)
+        while flaws(of: replicaSet) > flaws(of: best) { replicaSet.removeLast() }
+        return replicaSet.count
     }
 }

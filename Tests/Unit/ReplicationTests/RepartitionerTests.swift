@@ -9,7 +9,7 @@ import Testing
 
 @testable import Replication
 
-@Suite struct RedivisionTests {
+@Suite struct RepartitionerTests {
     private let seed = SipHash(key0: 1, key1: 2)
 
     private func empty(_ group: Int, _ slots: SlotRange) -> ReplicatedState {
@@ -49,7 +49,7 @@ import Testing
 
     @Test(arguments: [1, 3, 8], [1, 2, 16])
     func `new groups are as if they had always had their slots`(from: Int, to: Int) throws {
-        let division = Redivision(of: sources(from), seed: seed)
+        let division = Repartitioner(of: sources(from), seed: seed)
         for source in sources(from) {
             // The first group has the latest time.
             let bytes = image(Int(source.id), source.slots, time: 101 - Int64(source.id))
@@ -83,7 +83,7 @@ import Testing
             state.context.mode = .apply
             state.applyStep(bytes.readable)
         }
-        let division = Redivision(of: sources(2), seed: seed)
+        let division = Repartitioner(of: sources(2), seed: seed)
         division.committed = isDecided ? [id] : []
         for bytes in [image(1, lower, time: 1), prepared] {
             try division.load(bytes.span)
@@ -102,7 +102,7 @@ import Testing
     }
 
     @Test func `an image that is cut short is refused`() throws {
-        let division = Redivision(of: sources(1), seed: seed)
+        let division = Repartitioner(of: sources(1), seed: seed)
         let bytes = Array(image(1, .all, time: 1).dropLast())
         try division.load(bytes.span)
         #expect(throws: SnapshotContentError.self) { try division.endSource() }
