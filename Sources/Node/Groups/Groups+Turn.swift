@@ -157,8 +157,9 @@ extension Groups {
             buildAllowance.charge(
                 done.buildWork, to: group, hasMore: replicas[group].isBuildingDerivedState)
             if done.hasFreed { freedMemory.purge() }
-            memoryDrift.add(changedBytes: replicas[group].takeMemoryChange())
         }
+        // Indexes and the speculative execution of scripts change the size without applying an entry.
+        memoryDrift.add(changedBytes: replicas[group].takeMemoryChange())
         replicas[group].endTurn(context.moment)
         carryOut(group, &peers, &context)
     }
