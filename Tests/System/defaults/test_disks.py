@@ -16,32 +16,6 @@ from ..harness.marks import alone, slow, variants
 from ..harness.resp import call, info
 from ..harness.site import PRIVATE_MOUNTS
 
-# Syncs take 2.5 s while the file's directory has a sibling DIRECTORY.slow, and 0.7 s with DIRECTORY.busy.
-# Those of snapshots hang while it has DIRECTORY.hung.
-FAULTY_SYNC = r"""
-#include <stdio.h>
-#include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-static int faulty(long call, int descriptor) {
-    char link[64], path[4200] = "";
-    sprintf(link, "/proc/self/fd/%d", descriptor);
-    char *name = readlink(link, path, 4096) > 0 ? strrchr(path, '/') : 0;
-    if (name) {
-        int is_snapshot = strstr(name, ".part") != 0;
-        strcpy(name, ".slow");
-        if (!access(path, F_OK)) usleep(2500000);
-        strcpy(name, ".busy");
-        if (!access(path, F_OK)) usleep(700000);
-        strcpy(name, ".hung");
-        while (is_snapshot && !access(path, F_OK)) usleep(10000);
-    }
-    return syscall(call, descriptor);
-}
-int fsync(int descriptor) { return faulty(SYS_fsync, descriptor); }
-int fdatasync(int descriptor) { return faulty(SYS_fdatasync, descriptor); }
-"""
-
 
 def status(cluster):
     return json.loads(subprocess.run([TOOL, "status", "-p", str(cluster.port), "-o", "json"], capture_output=True).stdout)
@@ -52,8 +26,7 @@ def row(cluster, node):
 
 
 def impair_leader(site, fault, *directives, count):
-    run("clang", "-shared", "-fPIC", "-o", site.path("disk.so"), site.file("disk.c", FAULTY_SYNC))
-    cluster = Cluster(site, *directives, count=count, environment=os.environ | {"LD_PRELOAD": site.path("disk.so")})
+    cluster = Cluster(site, *directives, count=count, environment=site.faulty_disks())
     cluster.tool("status", "--wait")
     leader = next(node for node in cluster.nodes if row(cluster, node)["leads"])
     open("%s.%s" % (leader.dir, fault), "w").close()

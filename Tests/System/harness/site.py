@@ -48,6 +48,11 @@ class Site:
     def authority(self, name="ca"):
         return Authority(self.dir, name)
 
+    def faulty_disks(self):
+        """The environment for nodes whose syncs can be slowed down: see faulty_sync.c."""
+        run("clang", "-shared", "-fPIC", "-o", self.path("disk.so"), os.path.join(os.path.dirname(__file__), "faulty_sync.c"))
+        return os.environ | {"LD_PRELOAD": self.path("disk.so")}
+
     def node(self, name, *lines):
         """A node that has not started. Its log is small, so that it takes snapshots early."""
         return Node(self, name, *lines, defaults=["wal-max-size 16mb"])

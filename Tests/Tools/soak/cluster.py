@@ -61,7 +61,7 @@ class SoakCluster:
             os.rename(source, site.path(name))
         self.members, self.veteran, self.nodes_made = production.members, production.members[0], 3
         self.serving, self.password, self.certificate = list(self.members), secrets.token_hex(16), production.authority.issue("tenant")
-        self.archive = site.path("archive")
+        self.archive, self.environment = site.path("archive"), site.faulty_disks()
         founders = ",".join("%s=%s:%d" % (node.name, address, node.peer_port) for node, address in zip(self.members, ADDRESSES))
         for node, address in zip(self.members, ADDRESSES):
             self.start(self.configure(node, address, "initial-cluster " + founders))
@@ -86,7 +86,7 @@ class SoakCluster:
 
     def start(self, node):
         with self.lock, open(node.dir + ".log", "a") as log:
-            node.process = nodes.spawn(self.site.cleanup, SERVER, node.file, stdout=log, stderr=log)
+            node.process = nodes.spawn(self.site.cleanup, SERVER, node.file, stdout=log, stderr=log, env=self.environment)
             self.running.add(node)
 
     def shake_hands(self, node):

@@ -1,11 +1,14 @@
 """The faults and changes, one after the other. Each is counted only when it has had its effect."""
 
 import itertools
+import json
+import pathlib
 import random
 import re
+import signal
 import time
 
-from Tests.System.harness import run
+from Tests.System.harness import TOOL, run
 from Tests.System.hostile.test_partition import firewall
 from .cluster import ADDRESSES
 from .journal import eventually
@@ -14,8 +17,9 @@ from .journal import eventually
 class Faults:
     def __init__(self, cluster, journal):
         self.cluster, self.journal = cluster, journal
-        self.steps = itertools.cycle([self.kill, self.split, self.isolate, self.restart, self.grow, self.kill, self.cut_link,
-                                      self.merge, self.restart, self.isolate, self.shrink, self.kill_majority])
+        self.steps = itertools.cycle([self.kill, self.split, self.isolate, self.freeze, self.restart, self.grow, self.kill, self.slow_disk,
+                                      self.cut_link, self.merge, self.freeze, self.restart, self.isolate, self.shrink, self.slow_disk,
+                                      self.kill_majority])
 
     def step(self):
         next(self.steps)()
@@ -45,6 +49,35 @@ class Faults:
 
     def restart(self):
         self.bounce(self.victims(1), is_graceful=True)
+
+    def freeze(self):
+        """Its connections stay open, and its helper processes keep running."""
+        node, = self.victims(1)
+        self.journal.say("freezing " + node.name)
+        node.process.send_signal(signal.SIGSTOP)
+        try:
+            eventually(lambda: self.state(node) in ("down", "unreachable"), node.name + " counts as down")
+            time.sleep(random.uniform(0, 15))
+        finally:
+            node.process.send_signal(signal.SIGCONT)
+        self.journal.count("frozen nodes")
+
+    def slow_disk(self):
+        node = random.choice(self.cluster.members)
+        self.journal.say("slowing down the disk of " + node.name)
+        mark = pathlib.Path(node.dir + random.choice([".busy", ".slow"]))
+        mark.touch()
+        try:
+            eventually(lambda: self.state(node) in ("disk-slow", "disk-stalled"), "the disk of %s counts as slow" % node.name)
+            time.sleep(random.uniform(5, 20))
+        finally:
+            mark.unlink()
+        self.journal.count("slow disks")
+
+    def state(self, node):
+        """As `skein status` shows it."""
+        output = run(TOOL, "status", "-o", "json", *self.cluster.production.options(node=self.cluster.veteran), code=None)
+        return next((row["state"] for row in json.loads(output.splitlines()[-1]).get("nodes", []) if row["name"] == node.name), None)
 
     def maybe_kill(self):
         """Interrupts half of the changes."""

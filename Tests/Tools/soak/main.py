@@ -1,6 +1,6 @@
 """Runs a cluster with TLS, encryption at rest, users, tiering, the archive, etcd tenants and indexes under kills, restarts, partitions,
-growth, shrinking, splits and merges. It fails on an anomaly, a crash, or memory, disk or file descriptors that grow in the second half.
-SIGTERM ends it early, with a verdict."""
+frozen processes, slow disks, growth, shrinking, splits and merges. It fails on an anomaly, a crash, or memory, disk or file descriptors
+that grow in the second half. SIGTERM ends it early, with a verdict."""
 
 import argparse
 import contextlib
@@ -23,7 +23,7 @@ from .workloads import ColdValues, Hashes, JSONDocuments, Tenant, verify
 # A shorter run may end before each fault has had its turn, and before the caches and logs are full.
 BINDING_MINUTES = 60
 FAULTS = ["kills", "kills right after a change began", "graceful restarts", "isolated nodes", "cut links", "dropped packets",
-          "growths to five nodes", "shrinkings to three nodes", "splits", "merges"]
+          "frozen nodes", "slow disks", "growths to five nodes", "shrinkings to three nodes", "splits", "merges"]
 FEATURES = ["histories without an anomaly", "commands in them", "values that n1 has spilled", "values that n1 has loaded",
             "encrypted nodes", "base backups", "verifications by the archiver", "restores from the archive"]
 
