@@ -11,6 +11,8 @@ extension ClusterSettings {
     /// The name of the bytes that an unfinished series of changes has collected.
     public static let usersDraftKey = "users-draft"
     static let usersKeys = [usersKey, usersDraftKey]
+    /// Lets nobody in. No real table of users is encoded this way, because its lines spell out all flags.
+    public static let pendingUsers = Array("default\toff".utf8)
 
     /// The first cluster version with `UsersEdit`, and with maps that exceed a frame.
     public static let largeUsersSince: UInt32 = 7

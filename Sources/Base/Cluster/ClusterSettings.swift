@@ -92,11 +92,14 @@ public struct ClusterSettings: Equatable, Sendable {
         }
     }
 
-    /// These settings at the same version, with other users.
-    public func replacingUsers(by users: [UInt8]) -> ClusterSettings {
+    /// These settings for the entry that founds a cluster, which must fit a frame. Users that do not fit are replaced by
+    /// `pendingUsers`, and must follow in changes.
+    public var deferringLargeUsers: ClusterSettings {
         var next = self
-        next.values[Self.usersKey] = users
         next.values[Self.usersDraftKey] = nil
+        if !next.isSmall, values[Self.usersKey] != nil {
+            next.values[Self.usersKey] = Self.pendingUsers
+        }
         return next
     }
 

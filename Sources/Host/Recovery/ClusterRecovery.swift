@@ -167,12 +167,11 @@ extension ClusterRecovery {
                 throw .unusable("the cluster has run out of node numbers")
             }
             let settings = (settings ?? old.settings).holdingEviction
-            // An entry must fit a frame, so large users follow in further entries. Until then nobody can authenticate.
-            let first =
-                settings.isSmall
-                ? settings : settings.replacingUsers(by: Array("default\toff".utf8))
-            let users = settings.values.filter { $0.key == ClusterSettings.usersKey }
-            let changes = settings.isSmall ? [] : first.changes(setting: users) { random.next() }
+            let first = settings.deferringLargeUsers
+            let deferred = settings.values.filter {
+                $0.key == ClusterSettings.usersKey && first.values[$0.key] != $0.value
+            }
+            let changes = deferred.isEmpty ? [] : first.changes(setting: deferred) { random.next() }
             var map: ClusterMap
             do throws(DecodeError) {
                 map = try ClusterMap(

@@ -150,7 +150,12 @@ extension Engine {
             // Every node would stop at users that it cannot read.
             throw SettingsRefusal(error: "ERR The primary's users need a newer program")
         }
-        values[ClusterSettings.usersKey] = users.table.encoded
+        let merged = users.table.encoded
+        try Self.require(
+            merged.count <= ClusterSettings.usersBytesMax,
+            "ERR The users of the primary and of the standby are too large together. Delete some on either side"
+        )
+        values[ClusterSettings.usersKey] = merged
         values[Membership.adoptedUsersKey] = users.adopted
         return values
     }

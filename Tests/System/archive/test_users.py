@@ -65,3 +65,39 @@ def test_thousand_users(site):
     assert site.client(joiner.port)("ACL SETUSER shop1 off") == "OK"
     assert has_users(joiner.port, "new")
     restored.check()
+
+
+def many_users(site):
+    """The directive for a file that closes the default user."""
+    lines = ["default off", "admin on >secret ~* &* +@all", *map(rules, range(COUNT))]
+    return "aclfile " + site.file("users.acl", "".join("user %s\n" % line for line in lines))
+
+
+def test_founding_a_standby(site):
+    """The first entry cannot hold the users, but must hold the other settings."""
+    primary = site.primary(count=1)
+    assert site.client(primary.port)("SET key value") == "OK"
+    standby = site.node("standby", "standby-of " + site.storage.url, many_users(site), *site.allowed_urls)
+    standby.environment = site.environment
+    standby.start()
+
+    def as_admin(*words):
+        client = standby.client()
+        return client("AUTH", "admin", "secret") == b"+OK" and client(*words)
+    wait(lambda: as_admin("GET", "key") == b"$value", "the standby follows", 60)
+    assert as_admin("SET", "key", "other").startswith(b"-READONLY")
+
+
+def test_founder_without_the_users(site):
+    """Its password must not replace the users, which arrive a moment after the founding."""
+    for _ in range(3):
+        members = site.members(3)
+        # The third never stands for election, so its file does not found the cluster.
+        for node, lines in zip(members, [[many_users(site)]] * 2 + [["requirepass other", "election-timeout 9000"]]):
+            node.lines += lines
+            node.start()
+        wait(lambda: members[2].client()("AUTH", "shop7", "secret7") == b"+OK", "the third founder has the users")
+        assert members[2].client()("AUTH", "other").startswith(b"-WRONGPASS")
+        assert "settings-from-file" not in members[2].log(), "it has raced the others"
+        for node in members:
+            node.kill()

@@ -34,6 +34,7 @@ extension Membership {
     mutating func adoptSettings(of map: ClusterMap, _ context: inout NodeContext) {
         guard map.settings.version != settings.version else { return }
         settings.version = map.settings.version
+        settings.adoptedAt = context.now.boot
         for (name, value) in map.settings.values.sorted(by: { $0.key < $1.key }) {
             do {
                 if name == ClusterSettings.usersKey {
@@ -209,6 +210,13 @@ extension Membership {
             values["requirepass"] = Array(file.requirepass.utf8)
         } else if cluster.values[ClusterSettings.usersKey] == nil {
             if own != UserTable.initial.encoded { values[ClusterSettings.usersKey] = own }
+        } else if cluster.values[ClusterSettings.usersKey] == ClusterSettings.pendingUsers {
+            // The cluster was founded with many users. A founder whose files have only a few must not replace them.
+            values[ClusterSettings.usersKey] = own
+            if ClusterSettings(cluster.values.merging(values) { $1 }).isSmall {
+                values[ClusterSettings.usersKey] = nil
+            }
+            values["requirepass"] = nil
         } else if values["requirepass"] != nil, context.access.users.anonymous != nil {
             var users = context.access.users
             users.setDefaultPassword(file.requirepass)
@@ -276,7 +284,11 @@ extension Membership {
             let isBusy = settings.pending.contains {
                 $0.change.base == current.version || !$0.laterChanges.isEmpty
             }
-            return isBusy ? .pending : .mayBegin
+            // Any change would discard the draft of another node, unless that has stopped.
+            let isDrafting =
+                current.values[ClusterSettings.usersDraftKey] != nil
+                && now < settings.adoptedAt + .seconds(1)
+            return isBusy || isDrafting ? .pending : .mayBegin
         }
         settings.pending[at].askedAt = now
         settings.pending[at].advance(in: current)

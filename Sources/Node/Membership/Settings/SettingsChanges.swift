@@ -53,6 +53,8 @@ public struct SettingsChanges {
     var mustReset: Bool
     /// The version in force; nil before the first map.
     var version: UInt64?
+    /// When `version` last changed.
+    var adoptedAt = Instant(nanoseconds: .min)
     /// Whether `file` may have values that the cluster lacks.
     var mayHaveFirstValues = true
     /// The directives whose value in `file` is not the cluster's.
