@@ -25,6 +25,13 @@ extension Engine {
         guard clients.sessions[index].isInClusterMode else {
             return reply(index, Self.noClusterMode)
         }
+        // A node that has just started would list itself as the only node, and redirect to another a moment later. That crashes phpredis.
+        if command == .slots || command == .shards || command == .nodes,
+            !context.cluster.peers.isEmpty, context.cluster.peers.allSatisfy({ $0.hello == nil }),
+            clients.mayWait(index, upTo: .seconds(2), context)
+        {
+            return clients.retryLater(index, context)
+        }
         let view = ClusterTopology(
             secure: clients.sessions[index].info.isSecure, groups.replicas, context)
         switch command {

@@ -1,5 +1,5 @@
 internal import AccessControl
-internal import Bytes
+public import Bytes
 internal import ChangeConsumers
 internal import CommandTasks
 public import Commands
@@ -150,6 +150,13 @@ extension Clients {
     {
         dispatcher.waiting.block(&sessions[index], now: context.now.boot)
         return nil
+    }
+
+    /// Whether a command that would prefer a better moment may still call `retryLater`.
+    public mutating func mayWait(
+        _ index: Int, upTo limit: Interval, _ context: borrowing NodeContext
+    ) -> Bool {
+        sessions[index].pipeline.waited(now: context.now.boot) < limit && takeRefusal(index) == nil
     }
 
     /// Sets `Pipeline.hasBegun`. Returns whether this is the current command's first call.

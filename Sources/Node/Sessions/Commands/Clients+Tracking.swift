@@ -33,9 +33,7 @@ extension Clients {
         case "on":
             // The beginning of the changes counts as a gap. It is worth a short wait to spare the client that.
             if !dispatcher.consumers.prepare(now: context.now.boot),
-                sessions[index].pipeline.waited(now: context.now.boot)
-                    < context.liveness.scaled(.milliseconds(200)),
-                takeRefusal(index) == nil
+                mayWait(index, upTo: context.liveness.scaled(.milliseconds(200)), context)
             {
                 return retryLater(index, context)
             }
