@@ -76,7 +76,7 @@ extension WALError: CustomStringConvertible {
         switch self {
         case .damaged(let position, let part):
             "\(segmentFileName(position.segment)) is damaged at offset \(position.offset): "
-                + "\(part.description). This was acknowledged as durable, so the log is not cut. "
+                + "\(part.description). It holds data that was acknowledged as durable. "
                 + Self.replace
         case .missingSegment(let segment):
             "\(segmentFileName(segment)) is missing although the log needs it. Put the file "

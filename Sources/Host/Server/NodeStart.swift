@@ -249,7 +249,7 @@ extension NodeHost {
         log.warning(
             """
             log-damaged reason="\(damage)" effect="truncated after batch \(repair.lastBatch), \
-            \(repair.setAside.count) files set aside; what is lost comes from the peers, no vote before"
+            \(repair.setAside.count) files set aside; the node does not vote until its peers have restored the lost entries"
             """)
     }
 

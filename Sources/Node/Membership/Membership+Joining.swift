@@ -22,7 +22,7 @@ internal import Settings
 /// another one if its directory is lost.
 extension Membership {
     static let waitsToBeMet =
-        "this node is not a member of a cluster yet: it waits for 'SKEIN.MEET host port' on a member"
+        "this node is not a member of a cluster yet: add it with 'skein node add' or SKEIN.MEET on a member"
 
     /// Receives the map of a cluster that lists this node as a member.
     public mutating func receiveWelcome(

@@ -81,7 +81,7 @@ extension ClusterAdmin {
                     .refused, "\(address) is no longer being added: it may have been removed")
             }
             let votes =
-                "\(address): \(found.state), votes in \(found.voting) of \(plural(found.groups, "group"))"
+                "\(address): \(found.state), votes in \(found.voting) of \(plural(found.groups, "group")), counting the system group"
                 + (found.reading > 0 ? ", is a read replica of \(found.reading)" : "")
             switch found.state {
             case "refused":

@@ -168,7 +168,8 @@ extension ClusterStatus.Node {
         let name = member.name
         let peers = (unheard + relayed).joined(separator: ", ")
         return switch state {
-        case "down": "\(name) is not responding. Start it, or remove it with skein node remove"
+        case "down":
+            "\(name) is not responding. Start it. If it is lost, add a new node, and then run skein node remove \(name)"
         case "unreachable":
             "\(name) is running, but cannot be reached from here. Check its client port and its log"
         case "outside": "\(name) is not participating in the cluster. See its log for the reason"

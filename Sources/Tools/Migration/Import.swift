@@ -17,7 +17,7 @@ public struct Import: ParsableCommand {
             With a URL, the importer follows the server as a replica. For a Redis Cluster, it \
             follows all primaries. During the import, the cluster serves reads and refuses other \
             writes. When both sides are in sync, press Enter or run the command again with \
-            --cut-over. The cut-over compares all keys, permanently stops writes on the source, \
+            --cut-over. The cut-over compares all keys, makes the source refuse writes until it restarts, \
             and enables them on Skein. See docs/using/migrating.md for details.
 
             Data from etcd is copied into an empty tenant, which serves no clients until the \

@@ -88,7 +88,9 @@ public struct Restore: ParsableCommand {
             throw ValidationError("--groups must be from 1 to \(BackupDivision.groupsMax).")
         }
         guard (directory == nil) != (archive == nil) else {
-            throw ValidationError("Specify either a backup or --archive.")
+            throw ValidationError(
+                "Specify either a backup or --archive. To restore keys into a running cluster, give its address as --into HOST:PORT."
+            )
         }
         guard archive != nil || (at == nil && selection.into == nil) else {
             throw ValidationError("--at and --into need --archive.")
