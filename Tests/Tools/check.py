@@ -34,7 +34,7 @@ RETIRED = re.compile(r"\b(%s)s?\b" % "|".join(RETIRED_WORDS))
 RETIRED_PHRASES = RETIRED_WORDS | {"answering": "replying", "moved together": "defragmented", "over several groups": "cross-group"}
 RETIRED_IN_PROSE = re.compile(r"```.*?```|`[^`\n]*`|\"[^\"\n]*\"|\b(%s)s?\b(?! \d)" % "|".join(RETIRED_PHRASES), re.I | re.S)
 
-CODE_DOCUMENTS = ["docs/developing/architecture.md", "docs/using/consistency.md", "docs/developing/decisions.md", "docs/CONTRIBUTING.md"]
+CODE_DOCUMENTS = ["docs/developing/architecture.md", "docs/developing/correctness.md", "docs/developing/decisions.md", "docs/CONTRIBUTING.md"]
 # Names from other projects that comments mention.
 FOREIGN_NAMES = {"BorrowToDestructure", "UniqueArray", "WatchdogSec"}
 

@@ -94,6 +94,7 @@ nav:
   - Developing Skein:
       - CONTRIBUTING.md
       - developing/architecture.md
+      - developing/correctness.md
       - developing/testing.md
       - developing/decisions.md
       - developing/etcd-commands.md

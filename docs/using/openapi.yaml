@@ -92,8 +92,9 @@ paths:
       tags: [keys]
       summary: Lists pairs
       description: >-
-        Pairs come in no particular order, and one that is written meanwhile may come twice. A page may have fewer than
-        `limit`, even none, although others follow: as long as there is a `cursor`, ask again with it.
+        Pairs are returned in key order. With `ordered-index no`, they are returned in any order, and a pair may appear twice.
+        A page may contain fewer than `limit` pairs, or even none, although more follow. Repeat the request with the `cursor`
+        until the response has no cursor.
       parameters:
         - { $ref: '#/components/parameters/Prefix' }
         - { $ref: '#/components/parameters/Limit' }
@@ -105,7 +106,7 @@ paths:
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Page' }
-              example: { pairs: [{ key: greeting, value: hello }], cursor: '1024' }
+              example: { pairs: [{ key: greeting, value: hello }], cursor: k7035 }
         '400': { $ref: '#/components/responses/Malformed' }
         '401': { $ref: '#/components/responses/Unauthorized' }
         '403': { $ref: '#/components/responses/Forbidden' }

@@ -1,7 +1,7 @@
 public import Bytes
 
 /// A consistent cut: a position in each group's log, all as of one moment. The entries up to there include all that were
-/// committed by that moment, and none that was proposed after it. `docs/using/consistency.md` explains how a cut is taken.
+/// committed by that moment, and none that was proposed after it. `docs/developing/correctness.md` explains how a cut is taken.
 ///
 ///     cut      = i64 time | varint count | position ... | varint count | label ...
 ///     position = varint group | varint index | varint term

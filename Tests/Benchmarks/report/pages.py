@@ -74,7 +74,7 @@ def comparison(loads, *lines):
         return bold(number(value), value < ours and number(value) != number(ours))
 
     names = list(next(iter(loads.values())))
-    return table(["", "", *names], [
+    return table(["Workload", "Metric", *names], [
         [label * (line == lines[0]), line, *(", ".join(cell(servers, name, metric) for metric in METRICS[line]) for name in names)]
         for label, servers in loads.items() for line in lines])
 
@@ -84,16 +84,16 @@ def circumstances(report):
     spreads = [(max(rates) - min(rates)) / statistics.median(rates) for name in ("one-node", "three-nodes", "etcd", "groups", "tiering")
                for servers in report["sections"][name]["results"].values() for rounds in servers.values()
                for rates in [[each["rate"] for each in rounds]]]
-    return table(["", ""], [
+    return table(["Setup", "Details"], [
         ["Commit", "`%s`, measured on %s in %.0f minutes" % (
             report["commit"], " and ".join(sorted({each["date"] for each in sections})), sum(each["seconds"] for each in sections) / 60)],
         ["Servers", ", ".join("%s %s" % each for each in report["versions"].items())],
-        ["Machine", "%s%d cores (%s), %d GB, Linux %s. A sync of its disk takes %s ms" % (
+        ["Machine", "%s%d cores (%s), %d GB, Linux %s. An fsync takes %s ms" % (
             "virtual, " * machine["is_virtual"], machine["cores"], machine["processor"], machine["gigabytes"], machine["kernel"],
             number(statistics.median(each["sync_milliseconds"] for each in sections)))],
-        ["Other work", "the load average was %.1f at the start, and the processors were at most %.0f %% busy between sections" % (
+        ["Background load", "The load average was %.1f at the start, and the CPUs were at most %.0f %% busy between sections" % (
             max(each["load_average_at_start"] for each in sections), 100 * max(each["busy_before"] for each in sections))],
-        ["Rounds", "%d, of about %g s each. The fastest and the slowest typically differ by %.0f %%, and at most by %.0f %%" % (
+        ["Rounds", "%d rounds of about %g s each. The fastest and slowest rounds typically differ by %.0f %%, and at most by %.0f %%" % (
             sizes["rounds"], sizes["seconds"], 100 * statistics.median(spreads), 100 * max(spreads))]])
 
 
@@ -105,13 +105,13 @@ def growth(comparisons, sizes):
     rows = [[label, number(median([each for loads in comparisons.values() if label in loads for each in list(loads[label].values())[-1]])),
              *(cell(loads.get(label)) for loads in comparisons.values())] for label in labels]
     busy = ["%.0f %%" % (100 * max(median(servers["grown"], "busy") for servers in loads.values())) for loads in comparisons.values()]
-    baseline = "3 nodes or Valkey" if any("Valkey" in label for label in labels) else "3 nodes"
-    return "Each node has %g of a core, and each cluster about %d MB of values.\n\n" % (sizes["cores"], sizes["growth_megabytes"]) + table(
-        ["", baseline + ", requests/s", *("%s nodes" % size for size in comparisons)], [*rows, ["the whole machine was busy, at most", "", *busy]])
+    setup = "Each node is limited to %g of a core, and each cluster holds about %d MB of values." % (sizes["cores"], sizes["growth_megabytes"])
+    return setup + "\n\n" + table(["Workload", "Baseline, requests/s", *("%s nodes" % size for size in comparisons)],
+                                  [*rows, ["Peak CPU usage of the whole machine", "", *busy]])
 
 
 def failover(rows):
-    return table(["", "rounds", "median ms", "longest ms", "failed writes"], [
+    return table(["Failure", "Rounds", "Median pause, ms", "Longest pause, ms", "Failed writes"], [
         [label, str(len(row["pauses"])), number(statistics.median(row["pauses"])), number(max(row["pauses"])), str(row.get("errors", ""))]
         for label, row in rows.items()])
 
@@ -120,25 +120,38 @@ def memory(results, sizes):
     members = {"%d MB in values of 4 KB, %s" % (sizes["etcd_megabytes"], when): {
         name: [{"resident": member[metric]}] for name, member in results["etcd"].items()}
         for when, metric in (("after loading", "resident"), ("at the peak", "peak"))}
-    return "With %s keys:\n\n%s\n\nThrough the etcd API, for each of three members:\n\n%s" % (
+    return "The first table is for one server with %s keys:\n\n%s\n\nThe second table is for each of three members that serve the etcd API:\n\n%s" % (
         number(sizes["memory_keys"]), comparison(results["keys"], "bytes per key"), comparison(members, "resident MB"))
 
 
-def summary(results):
-    """Ranges over all loads, so that the worst result is as visible as the best."""
-    def span(loads, *others):
-        ratios = [ratio(servers, *others) for servers in loads.values()]
-        return "%s to %s" % (bold(times(min(ratios)), round(min(ratios), 2) < 1), bold(times(max(ratios)), round(max(ratios), 2) < 1))
+def rival(ours, theirs):
+    """Another server's rate, in bold if it is higher than ours."""
+    return bold(number(theirs), round(ours / theirs, 2) < 1)
+
+
+def summary(loads):
+    """The README's first table: the rates of three nodes, for every load."""
+    others = "Redis", "Valkey", USUAL
+    return table(["Requests per second on three nodes", "Skein", "Redis, synchronous", "Valkey, synchronous", "Redis, asynchronous"], [
+        [label, number(ours := median(servers["Skein"])), *(rival(ours, median(servers[name])) for name in others)]
+        for label, servers in loads.items()])
+
+
+def extremes(results):
+    """The worst and the best load of each other comparison, so that the losses are as visible as the wins."""
+    def cells(loads, *others):
+        ranked = sorted(loads.items(), key=lambda each: ratio(each[1], *others))
+        for label, servers in ranked[0], ranked[-1]:
+            ours, theirs = median(next(iter(servers.values()))), max(median(servers[name]) for name in others)
+            yield "%s: %s vs. %s" % (label, number(ours), rival(ours, theirs))
 
     size, loads = list(results["growth"].items())[-1]
     grown = {label: servers for label, servers in loads.items() if "three nodes" in servers}
-    return table(["Throughput of", "against", "worst to best load"], [
-        ["one node", "the faster of Redis and Valkey, syncing every write", span(results["one-node"], "Redis", "Valkey")],
-        ["three nodes", "the same with two replicas and `WAIT`", span(results["three-nodes"], "Redis", "Valkey")],
-        ["three nodes", "Redis with two replicas as it is usually run, which can lose writes", span(results["three-nodes"], USUAL)],
-        ["three nodes", "three members of etcd", span(results["etcd"], "etcd")],
-        ["16 shards", "one shard, on the same three nodes", span(results["groups"], "one group")],
-        ["%s nodes" % size, "three nodes, all capped at the same share of a core", span(grown, "three nodes")]])
+    return table(["Requests per second", "Worst workload", "Best workload"], [
+        ["One node vs. the faster of Redis and Valkey, all syncing every write", *cells(results["one-node"], "Redis", "Valkey")],
+        ["Three nodes vs. three members of etcd", *cells(results["etcd"], "etcd")],
+        ["16 shards vs. one shard, on the same three nodes", *cells(results["groups"], "one group")],
+        ["%s nodes vs. 3 nodes, each limited to a fraction of a core" % size, *cells(grown, "three nodes")]])
 
 
 def render(report):
@@ -152,14 +165,16 @@ def render(report):
         "failover": failover(results["failover"]),
         "failover-time": "%.1f s" % (statistics.median(results["failover"]["Skein, kill -9"]["pauses"]) / 1000),
         "memory": memory(results["memory"], sizes),
-        "tiering": "%s values of 4 KB, and `maxmemory %dmb`:\n\n%s" % (number(sizes["tiered_keys"]), sizes["tiered_megabytes"], comparison(
-            results["tiering"], "requests/s", "p50, p99 ms", "CPU µs", "resident MB")),
-        "summary": "![%s](docs/three-nodes.svg)\n\n%s" % (CHARTS["three-nodes"], summary(results))}
+        "tiering": "The data is %s values of 4 KB, and Skein runs with `maxmemory %dmb`.\n\n%s" % (
+            number(sizes["tiered_keys"]), sizes["tiered_megabytes"],
+            comparison(results["tiering"], "requests/s", "p50, p99 ms", "CPU µs", "resident MB")),
+        "summary": summary(results["three-nodes"]),
+        "extremes": extremes(results)}
     files = {}
     for name, title in CHARTS.items():
         regions[name] = "![%s](%s.svg)\n\n%s" % (title, name, comparison(results[name], "requests/s", "p50, p99 ms", "CPU µs"))
         rates = {label: {server: median(rounds) for server, rounds in servers.items()} for label, servers in results[name].items()}
-        files["docs/%s.svg" % name] = bar_chart(title + "; each load has its own scale", rates, COLOURS)
+        files["docs/%s.svg" % name] = bar_chart(title + "; each workload has its own scale", rates, COLOURS)
 
     def fill(found):
         start, name, line_break, end = found.groups()

@@ -2,14 +2,14 @@
 
 import contextlib
 import os
-import re
 import signal
 import subprocess
 import sys
 import threading
 import time
 
-from ..harness import ROOT, SLOWDOWN
+from ..harness import SLOWDOWN
+from ..harness.recipes import examples, section
 
 PORTS = [int(port) for port in os.environ["TEST_PORTS"].split(",")]
 DIRECTORY = os.environ["TEST_DIRECTORY"]
@@ -19,12 +19,9 @@ FAULTS = os.environ["TEST_FAULTS"] == "1"
 
 def settings(application):
     """Runs the example of docs/using/applications.md for the application with these nodes, and returns its names."""
-    with open(os.path.join(ROOT, "docs/using/applications.md"), encoding="utf-8") as file:
-        text = file.read()
     names = {"__name__": application}
     for title in ("redis-py", application):
-        example = re.search(r"\n## %s\n.*?```python\n(.*?)```" % re.escape(title), text, re.S).group(1)
-        example = re.sub(r"\b700([123])\b", lambda port: str(PORTS[int(port.group(1)) - 1]), example)
+        [example] = examples(section("docs/using/applications.md", title, PORTS), "python")
         exec(compile(example, "docs/using/applications.md, " + title, "exec"), names)
     return names
 

@@ -11,9 +11,10 @@ import time
 import pytest
 import redis
 
-from ..harness import ROOT, repeating, wait
+from ..harness import repeating, wait
 from ..harness.cluster import Cluster
 from ..harness.nodes import free_base_port
+from ..harness.recipes import examples, section
 from ..harness.resp import call
 
 GROUPS = 6
@@ -47,11 +48,8 @@ def nodes(site, request):
 @pytest.fixture
 def page(nodes):
     """Runs what docs/using/clients.md says of cluster mode, with these nodes' ports."""
-    with open(ROOT + "/docs/using/clients.md", encoding="utf-8") as file:
-        text = file.read().split("\n## In cluster mode\n")[1].split("\n## ")[0]
-    names = {}
-    for example in re.findall(r"```python\n(.*?)```", text, re.S):
-        example = re.sub(r"\b710([123])\b", lambda found: str(nodes.redirect + int(found.group(1)) - 1), example)
+    names, text = {}, section("docs/using/clients.md", "In cluster mode", redirect_ports=range(nodes.redirect, nodes.redirect + 3))
+    for example in examples(text, "python"):
         exec(compile(example, "docs/using/clients.md", "exec"), names)
     return names
 

@@ -9,16 +9,13 @@ import time
 import pytest
 import redis
 
-from ..harness import ROOT
+from ..harness.recipes import examples, section
 
 THREADS = 6
 
 
-def section(base):
-    """The page's text about redis-py, with the ports of these nodes."""
-    with open(ROOT + "/docs/using/clients.md", encoding="utf-8") as file:
-        text = file.read().split("\n## Python: redis-py\n")[1].split("\n## ")[0]
-    return re.sub(r"\b700([123])\b", lambda port: str(base + int(port.group(1)) - 1), text)
+def page_text(nodes):
+    return section("docs/using/clients.md", "Python: redis-py", nodes.ports)
 
 
 @pytest.fixture
@@ -29,10 +26,9 @@ def nodes(site):
 @pytest.fixture
 def page(nodes):
     """Runs the examples, and returns the names that they define."""
-    names, text = {}, section(nodes.base)
-    examples = re.findall(r"```python\n(.*?)```", text, re.S)
-    assert len(examples) == 6, "%d examples" % len(examples)
-    for example in examples:
+    names, blocks = {}, examples(page_text(nodes), "python")
+    assert len(blocks) == 6, "%d examples" % len(blocks)
+    for example in blocks:
         exec(compile(example, "docs/using/clients.md", "exec"), names)
     node = names["cluster"].nodes[0]
     found = node.mget("record", "visits", "balance:grace", "user:barbara")
@@ -189,7 +185,7 @@ def test_lost_replies(nodes, page):
 
 def test_what_fails(nodes, page):
     """Each call in the page's table must fail. When one begins to work, the page needs a change."""
-    calls = re.findall(r"^\| `((?:node|redis)\..*?)` \|", section(nodes.base), re.M)
+    calls = re.findall(r"^\| `((?:node|redis)\..*?)` \|", page_text(nodes), re.M)
     assert len(calls) == 1, calls
     node = page["cluster"].nodes[0]
     for call in calls:

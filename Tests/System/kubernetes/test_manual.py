@@ -133,7 +133,7 @@ def maintain(site, manual):
         manual.change("Upgrading")
         assert call(site, "shop", "CONFIG GET cluster-version-hold").split()[1] == hold
         pods = site.list("pods", labelSelector="skein.dev/cluster=shop")
-        assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["registry.example.com/skein:0.2.0"] * 3
+        assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["registry.example.com/skein:0.2.1"] * 3
     old = {pod["metadata"]["uid"] for pod in pods}
     manual.follow("Restarting the nodes")
     assert old.isdisjoint(pod["metadata"]["uid"] for pod in site.list("pods")), "pods that were not restarted"
