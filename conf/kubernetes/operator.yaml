@@ -471,7 +471,7 @@ metadata:
   name: skein-operator
   labels:
     app.kubernetes.io/name: skein-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
   namespace: skein-system
 spec:
   replicas: 1
@@ -491,7 +491,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: skein:0.1.0
+          image: skein:0.2.0
           imagePullPolicy: IfNotPresent
           command: [skein-operator]
           env:
@@ -519,7 +519,7 @@ metadata:
   name: skein-operator
   labels:
     app.kubernetes.io/name: skein-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
   namespace: skein-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -528,7 +528,7 @@ metadata:
   name: skein-operator
   labels:
     app.kubernetes.io/name: skein-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   # It patches only the finalizer, for whenDeleted: Delete.
   - apiGroups: [skein.dev]
@@ -573,7 +573,7 @@ metadata:
   name: skein-operator
   labels:
     app.kubernetes.io/name: skein-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -589,7 +589,7 @@ metadata:
   name: skein-operator
   labels:
     app.kubernetes.io/name: skein-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
   namespace: skein-system
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -602,7 +602,7 @@ metadata:
   name: skein-operator
   labels:
     app.kubernetes.io/name: skein-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
   namespace: skein-system
 roleRef:
   apiGroup: rbac.authorization.k8s.io

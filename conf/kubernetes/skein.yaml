@@ -10,7 +10,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 data:
   skein.conf: |
     include /run/skein/pod.conf
@@ -26,7 +26,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   podSelector:
     matchLabels:
@@ -55,7 +55,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   maxUnavailable: 1
   # A node that does not serve may go at any time.
@@ -73,7 +73,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   type: ClusterIP
   selector:
@@ -96,7 +96,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -116,7 +116,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   serviceName: skein-headless
   replicas: 3
@@ -133,12 +133,12 @@ spec:
       labels:
         app.kubernetes.io/name: skein
         app.kubernetes.io/instance: skein
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         # Set to false on a pod before its node is removed, which takes it out of the clients' Service.
         skein.dev/serving: "true"
       annotations:
         # Restarts the nodes when their configuration changes.
-        checksum/config: 3a775a37b3ab3b4076c8b1b5c592491dcad096bb714d8a44add0290580c765c8
+        checksum/config: c019b62a711d49e91db9cf6d3650b3cf4d47bb9a585ad66776cd24a8aade6141
     spec:
       automountServiceAccountToken: false
       containers:
@@ -173,7 +173,7 @@ spec:
           value: skein-headless
         - name: SKEIN_STOP_WAIT
           value: "300"
-        image: skein:0.1.0
+        image: skein:0.2.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

@@ -2,5 +2,5 @@
 public enum ServerVersion {
     /// The Redis version whose commands and options Skein has.
     public static let redis = "8.0.0"
-    public static let skein = "0.1.0"
+    public static let skein = "0.2.0"
 }

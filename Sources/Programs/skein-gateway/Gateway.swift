@@ -16,7 +16,7 @@ struct Gateway: AsyncParsableCommand {
         abstract: "Serves the keys, the admin API and the console of a Skein cluster over HTTP.",
         discussion:
             "Runs until SIGTERM. docs/using/http.md describes the requests. For the etcd API, see `skein-gateway etcd --help`.",
-        version: "skein-gateway 0.1.0",
+        version: "skein-gateway 0.2.0",
         // Otherwise `-h HOST` would print the help, and exit with 0.
         helpNames: .long)
 

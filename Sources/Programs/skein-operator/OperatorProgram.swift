@@ -12,7 +12,7 @@ struct OperatorProgram: AsyncParsableCommand {
         abstract: "Runs the Skein clusters that SkeinCluster resources describe.",
         discussion:
             "Runs in a pod, with its service account, until SIGTERM. See docs/operating/kubernetes.md.",
-        version: "skein-operator 0.1.0")
+        version: "skein-operator 0.2.0")
 
     @Option(help: "Manage only the clusters in this namespace. (default: all namespaces)")
     var namespace: String?

@@ -7,7 +7,7 @@ internal import ObjectStorage
 enum S3Program {
     static func main() {
         let arguments = CommandLine.arguments
-        if arguments.count == 2, arguments[1] == "--version" { return print("skein-s3 0.1.0") }
+        if arguments.count == 2, arguments[1] == "--version" { return print("skein-s3 0.2.0") }
         guard arguments.count == 2, let location = try? S3Location(arguments[1]) else {
             print(
                 "skein-s3 is the S3 client that skein starts for an s3:// URL. See docs/operating/object-storage.md."

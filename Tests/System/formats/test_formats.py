@@ -14,7 +14,7 @@ import pytest
 
 from ..harness import ROOT, SERVER, TOOL, nodes, run, wait
 from ..harness.keys import KINDS, build, contents, random_write
-from ..harness.resp import Error
+from ..harness.resp import Error, table
 from ..harness.site import temporary_site
 from . import names
 
@@ -45,7 +45,10 @@ def write(client, phase, is_small):
         ["SETRANGE", phase + ":fragmented", 0, b"ab" * (10 if is_small else 600_000)],
         ["FUNCTION", "LOAD", "#!lua name=%s\nredis.register_function('%s', function() return 42 end)" % (phase, phase)],
         ["SKEIN.ETCD", "WRITE", "tenant", 0, 1, 0, "PUT", phase, "value", 0, ""],
-        ["CONFIG", "SET", "maxmemory-samples", len(phase)]])
+        ["CONFIG", "SET", "maxmemory-samples", len(phase)]] + [
+        # Together they exceed a log entry.
+        ["ACL", "SETUSER", "%s-%d" % (phase, number), "~" + "x" * 20_000] for number in range(0 if is_small else 2)] + [
+        ["FT.CREATE", phase + "-filtered", "FILTER", "@n > 1", "SKIPINITIALSCAN", "SCHEMA", "n", "NUMERIC"]])
 
 
 def observe(site, port):
@@ -106,7 +109,7 @@ def record(site, target, is_encrypted):
         return fields.get("archive_lag_ms") == "0" and fields["archive_last_cut_time"] != "0"
     wait(is_archived, "the archive has its bases")
     run(TOOL, "group", "split", 1, "-p", port)
-    run(TOOL, "group", "merge", 3, 2, "-p", port)
+    run(TOOL, "group", "merge", max(int(group["number"]) for group in table(port, "SKEIN.GROUPS")), 2, "-p", port)
     write(client, "log", is_encrypted)
     wait(is_archived, "the archive has all writes")
     # Or a test would write to this path.

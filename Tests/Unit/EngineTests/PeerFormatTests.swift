@@ -1,5 +1,4 @@
 import Bytes
-import Cluster
 import Foundation
 import PeerProtocol
 import Peers
@@ -8,6 +7,7 @@ import Slots
 import TestSupport
 import Testing
 
+@testable import Cluster
 @_spi(Admin) @testable import Engine
 @testable import Replication
 
@@ -19,8 +19,10 @@ import Testing
     private let recorded: [String: [UInt8]]
 
     init() throws {
-        let file = repositoryRoot.appending(path: "Tests/Formats/0.1-peer-messages.txt")
-        let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
+        let lines = try ["0.1", "0.2"].flatMap { version in
+            let file = repositoryRoot.appending(path: "Tests/Formats/\(version)-peer-messages.txt")
+            return try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
+        }
         recorded = Dictionary(
             uniqueKeysWithValues: lines.filter { $0.first != "#" }.map { line in
                 let words = line.split(separator: " ")
@@ -74,7 +76,7 @@ import Testing
         let known = recorded.keys.filter { $0.hasPrefix("frame.") }
         #expect(Set(known).isSubset(of: kinds.map { "frame.\($0)" }) && !known.isEmpty)
         // A later version may add kinds.
-        for kind in kinds where kind.rawValue <= PeerFrameKind.delegatedPiece.rawValue {
+        for kind in kinds where kind.rawValue <= PeerFrameKind.mapPiece.rawValue {
             try check("frame.\(kind)", { frame(kind, [1, 2].span, into: &$0) }) { reader, copy in
                 let rest = reader.remaining
                 guard let read = try PeerFrame(in: try reader.readBytes(rest)) else { return }
@@ -115,9 +117,16 @@ import Testing
             .configure(.init(base: 1, token: 2, values: ["maxmemory-samples": [55]])),
             .planMerge(group: 1, with: 2), .cancelMerge(group: 1), .merge(lower: 1, upper: 2),
             .mergeSaved(group: 1, node: 2), .endMerge(group: 1),
+            .splitTenants(at: HashSlot(300)),
         ]
         for (number, change) in changes.enumerated() {
             try check("request.changeNodes.\(number)", OperatorRequest.changeNodes(change))
+        }
+        for (number, replaced) in [nil, 5..<300].enumerated() {
+            let edit = ClusterSettings.UsersEdit(offset: 3, piece: [4], replaced: replaced)
+            let change = ClusterSettings.Change(base: 1, token: 2, values: [:], usersEdit: edit)
+            try check(
+                "request.editUsers.\(number)", OperatorRequest.changeNodes(.configure(change)))
         }
         var load = LoadReport(
             group: 1, term: 2, lastSlot: HashSlot(1023),
@@ -163,6 +172,11 @@ import Testing
                 try LivenessMessage.decode(try reader.readBytes(rest)).encode(into: &copy)
             }
         }
+        pong.isStalled = true
+        try check("pong.stalled", LivenessMessage.pong(pong).encode) { reader, copy in
+            let rest = reader.remaining
+            try LivenessMessage.decode(try reader.readBytes(rest)).encode(into: &copy)
+        }
         try check("readIndex", ReadIndexFrame(term: 300, stream: 2, number: 3, wantsTime: true))
         try check("readIndexReply", ReadIndexReplyFrame(number: 300, index: 2, clock: 3))
         try check("heldEntries", HeldEntriesFrame(byAll: 2, byLeader: 300))
@@ -182,6 +196,20 @@ import Testing
         try check("forwardRefused", ForwardRefusedFrame(term: 300, stream: 2))
         try check(
             "readDemand", ReadDemand(bound: .milliseconds(300), writesEnded: .init(nanoseconds: 2)))
+        try check("waiter.accepts", { WaiterUpdate.accepts.encode(300, into: &$0) }) {
+            let update: WaiterUpdate = try $0.readCase("update")
+            update.encode(try $0.readVarint(), into: &$1)
+        }
+        try check("command.client") {
+            LoggedCommand.encodeHead(
+                .command, flags: [.scripted, .readOnlyScripts, .init(trackingClient: 300)],
+                database: 1, after: 2, argumentBytes: 0, into: &$0)
+        } copy: {
+            let read = try LoggedCommand(from: &$0)
+            LoggedCommand.encodeHead(
+                read.kind, flags: read.flags, database: Int(read.database), after: read.after,
+                argumentBytes: read.arguments.count, into: &$1)
+        }
         let header = FragmentHeader(command: 2, offset: 300)
         try check("fragmentApplied", header)
         try check("fragment", { FragmentFrame.encode(term: 1, header, piece: [3].span, into: &$0) })
@@ -189,7 +217,7 @@ import Testing
             let read = try FragmentFrame(from: &$0)
             FragmentFrame.encode(term: read.term, read.header, piece: read.piece, into: &$1)
         }
-        for status in (0...ReplyStatus.returned.rawValue).compactMap(ReplyStatus.init) {
+        for status in (0...ReplyStatus.offered.rawValue).compactMap(ReplyStatus.init) {
             try check("reply.\(status)") {
                 ReplyRecord.encode(
                     sequence: 300, status: status, offset: 9, bytes: [43].span, into: &$0)
