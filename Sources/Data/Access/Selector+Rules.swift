@@ -121,6 +121,18 @@ extension Selector {
         for id in spec.subcommands { commands[id] = isAllowed }
     }
 
+    /// A command that a rule names, and that some nodes of a cluster at this version may not know.
+    func command(newerThan version: UInt32) -> CommandSpec? {
+        CommandTable.all.first { spec in
+            guard spec.namedSince > version else { return false }
+            let name = Word(spec.name.description.utf8)
+            return commandRules.contains {
+                $0.dropFirst().elementsEqual(name)
+                    || $0.dropFirst().starts(with: name + [UInt8(ascii: "|")])
+            }
+        }
+    }
+
     // MARK: Printing
 
     /// The fields of ACL GETUSER, as rules.

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Commands
 internal import Cryptography
 
 /// All ACL users. A value: a change makes a new table, which reaches the nodes through the cluster's settings.
@@ -177,6 +178,19 @@ public struct UserTable: Sendable {
     }
 
     // MARK: In the cluster's settings
+
+    /// Why a cluster at this version must not store these users; nil if it may. A node exits at a rule that it does not know.
+    public func refusal(atClusterVersion version: UInt32) -> String? {
+        guard CommandTable.all.contains(where: { $0.namedSince > version }) else { return nil }
+        for user in all {
+            for selector in user.rules.selectors {
+                guard let spec = selector.command(newerThan: version) else { continue }
+                return
+                    "the rules of user \(String(decoding: user.name, as: UTF8.self)) name \(spec.name), which needs cluster version \(spec.namedSince)"
+            }
+        }
+        return nil
+    }
 
     /// A line for each user: the name and the rules, separated by tabs. No name or rule holds either separator.
     public var encoded: [UInt8] {

@@ -60,7 +60,8 @@ extension Membership {
         let ranges = SlotRange.even(groups: context.configuration.initialGroups)
         let settings = ClusterSettings(
             Self.hashingPassword(
-                in: firstValues(beside: ClusterSettings(), context), clusterVersion: version)
+                in: firstValues(beside: ClusterSettings(), clusterVersion: version, &context),
+                clusterVersion: version)
         ).deferringLargeUsers
         let policies = (try? PlacementPolicies(parsing: settings.values)) ?? PlacementPolicies()
         let groups =

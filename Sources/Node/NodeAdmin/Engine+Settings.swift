@@ -253,6 +253,12 @@ extension Engine {
             switch compute(&users) {
             case .failure(let refusal): return .failure(refusal)
             case .success(let (values, result)):
+                if let reason = Membership.refusal(
+                    ofUsersIn: values, clusterVersion: context.cluster.clusterVersion, context)
+                {
+                    return .failure(
+                        SettingsRefusal(error: "ERR Nothing was changed, because \(reason)"))
+                }
                 let isSubmitted = groups.replicas.withControl {
                     membership.change(values, for: session, result: result, &$0, &peers, &context)
                 }

@@ -55,6 +55,22 @@ import Testing
         }
     }
 
+    /// Its nodes would exit at such a rule, and again at every start.
+    @Test func `no rule names a command that the previous release lacks`() throws {
+        let cluster = try EngineCluster(versions: Array(repeating: 6...6, count: 3))
+        #expect(cluster.run(until: { cluster.isServing() }))
+        let client = try cluster.open(1)
+        for rule in [
+            "+ft.explain", "-ft.explaincli", "(+ft.tagvals)", "+skein.etcd|snapshot", "+skein.load",
+            "+skein.pipeline|strict",
+        ] {
+            let reply = cluster.ask(command("ACL", "SETUSER", "u", rule), client)
+            #expect(reply.contains("needs cluster version 7"), "\(rule)")
+        }
+        #expect(
+            cluster.ask("ACL SETUSER u +@search +skein.etcd -ft.search\r\n", client) == "+OK\r\n")
+    }
+
     @Test(arguments: [(6, 1), (7, 13)] as [(UInt32, Int)])
     func `a change that would exceed the limit is refused, and the cluster can still be changed`(
         version: UInt32, fitting: Int

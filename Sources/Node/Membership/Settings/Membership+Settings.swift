@@ -189,10 +189,22 @@ extension Membership {
         return map.applying(change) != nil
     }
 
+    /// Why the users among these values must not be stored at this version; nil if there are none, or they may.
+    public static func refusal(
+        ofUsersIn values: [String: [UInt8]], clusterVersion: UInt32,
+        _ context: borrowing NodeContext
+    ) -> String? {
+        guard let encoded = values[ClusterSettings.usersKey] else { return nil }
+        return (try? UserTable(decoding: encoded, reusing: context.access.users))?.refusal(
+            atClusterVersion: clusterVersion)
+    }
+
     // MARK: First values
 
-    /// What this node's files set and the cluster has no value for.
-    func firstValues(beside cluster: ClusterSettings, _ context: borrowing NodeContext) -> [String:
+    /// What this node's files set and the cluster has no value for. Users that the cluster version cannot hold are left out.
+    func firstValues(
+        beside cluster: ClusterSettings, clusterVersion: UInt32, _ context: inout NodeContext
+    ) -> [String:
         [UInt8]]
     {
         let file = settings.file
@@ -225,6 +237,10 @@ extension Membership {
             // A file must not replace passwords that ACL SETUSER has set.
             values["requirepass"] = nil
         }
+        if let reason = Self.refusal(ofUsersIn: values, clusterVersion: clusterVersion, context) {
+            context.log(.warning, "settings-not-stored reason=\"\(reason)\"")
+            (values[ClusterSettings.usersKey], values["requirepass"]) = (nil, nil)
+        }
         return Self.completingPolicy(in: values, beside: cluster)
     }
 
@@ -253,7 +269,7 @@ extension Membership {
         case .done, .unknown: settings.mustReset = false
         case .mayBegin: break
         }
-        var values = firstValues(beside: map.settings, context)
+        var values = firstValues(beside: map.settings, clusterVersion: map.clusterVersion, &context)
         // One node's file must not make a running cluster read-only. The empty value gets that file reported.
         if values["standby-of"] != nil { values["standby-of"] = [] }
         guard !values.isEmpty, change(values, for: nil, result: 0, &control, &peers, &context)

@@ -119,7 +119,10 @@ struct RowLoader {
         _ work: inout Work
     ) throws(SearchError) {
         let selection = plan.selection
-        let withMatches = selection.dialect >= 3 && plan.definition.isJSON
+        // Version 0.1 aggregates single values in every dialect.
+        let withMatches =
+            selection.dialect >= 3 && plan.definition.isJSON
+            && !(selection.isFromVersion6 && selection.isTyped)
         for (at, source) in plan.sources.enumerated() {
             guard case .stored(let field) = source else { continue }
             // Redis reads a SORTABLE field from its index unless it is told to load it, and in dialect 3 even then.
