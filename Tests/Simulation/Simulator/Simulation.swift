@@ -294,7 +294,8 @@ public final class Simulation {
         // The final reads must be answered however busy the cluster is.
         if options.requestTimeout < .seconds(5) { settings += " request-timeout 5000" }
         // In one command, because a second one would cancel the first on a node that has just started.
-        for number in presentNodes where !settings.isEmpty {
+        // A node that was to be removed may have rejoined, and may lead a group.
+        for number in nodeNumbers where !settings.isEmpty {
             operate("CONFIG SET" + settings, at: number)
         }
         guard
