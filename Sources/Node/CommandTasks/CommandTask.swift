@@ -140,7 +140,7 @@ public final class TaskRun {
         return step
     }
 
-    /// Whether a step is discarded, to be taken anew at the next call. That continues for `request-timeout` at most.
+    /// Whether a step is discarded, to be repeated at the next call. That continues for `request-timeout` at most.
     private func awaitsNewerMap(after replies: [ParsedReply], _ context: borrowing NodeContext)
         -> Bool
     {

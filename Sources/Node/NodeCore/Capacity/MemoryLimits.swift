@@ -160,7 +160,7 @@ public struct MemoryLimits {
             overshoot: overshootBytes, tenants: divideAmongTenants())
     }
 
-    /// Divides `softBytes` anew, among only the groups that have writes in flight. Otherwise a pipeline in one of many groups would
+    /// Divides `softBytes` again, among only the groups that have writes in flight. Otherwise a pipeline in one of many groups would
     /// get -OOM on an empty node. Groups that start one after the other can exceed `maxmemory` together, but never the hard limit.
     public mutating func divideSoftBytes(among writingGroups: Int) {
         if let softBytes { share?.soft = softBytes / max(1, writingGroups) }
