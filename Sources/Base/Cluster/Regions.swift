@@ -31,7 +31,7 @@ extension ClusterMap {
     }
 
     /// Why the nodes cannot meet the policies, even if all of them are up; nil if they can.
-    public var policyObstacle: String? { obstacles(on: assignable).first }
+    public var unmetPolicyRequirement: String? { unmetRequirements(on: assignable).first }
 
     /// Why a group's replicas are not where its policy wants them; nil if they are. Ignores the leader, and nodes that
     /// are down.
@@ -65,14 +65,14 @@ extension ClusterMap {
     }
 
     /// Why the cluster cannot take these values of cluster-wide directives and this `replication-factor`; nil if it can.
-    /// An obstacle that exists already does not keep the other parts of a policy from changing.
+    /// A requirement that is already unmet does not keep the other parts of a policy from changing.
     public func refusal(ofSetting values: [String: [UInt8]], replicationFactor factor: Int)
         -> String?
     {
         do throws(PlacementPolicy.SyntaxError) {
             let next = try PlacementPolicies(parsing: settings.values.merging(values) { $1 })
-            let known = obstacles(on: assignable)
-            return next.obstacles(on: assignable, replicationFactor: factor)
+            let known = unmetRequirements(on: assignable)
+            return next.unmetRequirements(on: assignable, replicationFactor: factor)
                 .first { !known.contains($0) }
         } catch {
             return error.reason
@@ -84,8 +84,10 @@ extension ClusterMap {
     /// - Parameter down: the nodes that cannot be reached. They cannot take its place.
     public func policyRefusal(ofLosing id: UInt16, down: [UInt16] = []) -> String? {
         for nodes in [assignable, holders.filter({ !down.contains($0.id) })] {
-            let known = obstacles(on: nodes)
-            let reason = obstacles(on: nodes.filter { $0.id != id }).first { !known.contains($0) }
+            let known = unmetRequirements(on: nodes)
+            let reason = unmetRequirements(on: nodes.filter { $0.id != id }).first {
+                !known.contains($0)
+            }
             if let reason { return "the placement policy could not be met without it: \(reason)" }
         }
         return nil
@@ -124,23 +126,26 @@ extension ClusterMap {
         }
     }
 
-    private func obstacles(on nodes: [Member]) -> [String] {
-        policies.obstacles(on: nodes, replicationFactor: replicationFactor)
+    private func unmetRequirements(on nodes: [Member]) -> [String] {
+        policies.unmetRequirements(on: nodes, replicationFactor: replicationFactor)
     }
 }
 
 extension PlacementPolicies {
     /// All reasons why these nodes cannot meet the policies.
-    public func obstacles(on nodes: [ClusterMap.Member], replicationFactor: Int) -> [String] {
-        base.obstacles(on: nodes, replicationFactor)
+    public func unmetRequirements(on nodes: [ClusterMap.Member], replicationFactor: Int) -> [String]
+    {
+        base.unmetRequirements(on: nodes, replicationFactor)
             + overrides.flatMap { one in
-                one.policy.obstacles(on: nodes, replicationFactor).map { "for \(one.name), \($0)" }
+                one.policy.unmetRequirements(on: nodes, replicationFactor).map {
+                    "for \(one.name), \($0)"
+                }
             }
     }
 }
 
 extension PlacementPolicy {
-    fileprivate func obstacles(on nodes: [ClusterMap.Member], _ factor: Int) -> [String] {
+    fileprivate func unmetRequirements(on nodes: [ClusterMap.Member], _ factor: Int) -> [String] {
         let regions = Set(nodes.map(\.region)).subtracting([""]).sorted()
         let hint =
             regions.isEmpty
@@ -149,7 +154,7 @@ extension PlacementPolicy {
         var reasons: [String] = []
         if survive == .region, regions.count < 3 {
             reasons.append("survive region needs nodes in at least 3 regions (\(hint))")
-        } else if let reason = obstacleToVoters(on: nodes, factor) {
+        } else if let reason = unmetVoterRequirement(on: nodes, factor) {
             reasons.append(reason)
         }
         for region in leaderRegions + readRegions {
@@ -180,7 +185,7 @@ extension PlacementPolicy {
         return reasons
     }
 
-    private func obstacleToVoters(on nodes: [ClusterMap.Member], _ factor: Int) -> String? {
+    private func unmetVoterRequirement(on nodes: [ClusterMap.Member], _ factor: Int) -> String? {
         if survive == .region {
             let most = (factor - 1) / 2
             guard most > 0 else { return "survive region needs a replication-factor of at least 3" }

@@ -34,11 +34,11 @@ extension ClusterMap {
         guard Int(slot.raw) % HashSlot.perBlock == 0 else {
             return "the slot must be a multiple of \(HashSlot.perBlock)"
         }
-        return obstacle(toSplitting: id)
+        return refusal(ofSplitting: id)
     }
 
     /// Why a group cannot be split now, wherever that would be; nil if it can.
-    func obstacle(toSplitting id: UInt32) -> String? {
+    func refusal(ofSplitting id: UInt32) -> String? {
         guard !isSplitting(id) else { return "group \(id) is being split already" }
         guard !isMerging(id) else { return "group \(id) is being merged" }
         guard placement(of: id)?.isMoving == false else {

@@ -19,7 +19,7 @@ extension ClusterMap {
     public func maySplitTenants(at slot: HashSlot) -> Bool {
         clusterVersion >= Self.tenantGroupsSince && lastGroup < Self.groupIDMax
             && !tenantGroups.contains { $0.slots.spans(slot) }
-            && obstacle(toSplitting: group(for: slot)) == nil
+            && refusal(ofSplitting: group(for: slot)) == nil
     }
 
     /// The groups after a tenant split was decided; nil if it is not possible.

@@ -151,7 +151,7 @@ struct LogReplay: ~Copyable {
     /// The end of the newest segment's last whole batch.
     private(set) var end = 0
     /// Why the replay does not include older segments.
-    private var obstacle: WALError?
+    private var readError: WALError?
     /// The segment that is being replayed.
     private var open: SegmentHeader?
     private let tailBytesMax: Int
@@ -159,7 +159,7 @@ struct LogReplay: ~Copyable {
     init(_ chain: SegmentChain, tailBytesMax: Int) {
         state = RecoveredState(tailBytesMax: tailBytesMax)
         expected = Expected(chain.headers[0])
-        obstacle = chain.obstacle
+        readError = chain.readError
         self.tailBytesMax = tailBytesMax
     }
 
@@ -180,7 +180,7 @@ struct LogReplay: ~Copyable {
                     header, upTo: next?.previousEnd, from: source, &expected, &end, into: &state)
             } catch {
                 guard let next, error.isOfDisk, skippingDamage else { throw error }
-                obstacle = error
+                readError = error
                 state = RecoveredState(tailBytesMax: tailBytesMax)
                 expected = Expected(next)
                 segments.removeAll()
@@ -232,12 +232,12 @@ struct LogReplay: ~Copyable {
         let isFromBeginning = state.hasBeginning || expected.number == 1
         guard !isFromBeginning || !state.isComplete(with: snapshots) else { return tail }
         let before = chain.headers[0].segment - 1
-        switch (obstacle, tail) {
+        switch (readError, tail) {
         // Segments are released only after a durable record allows it. If the record that is lost
         // at the end is that one, it was not a torn tail.
         case (.missingSegment, let tail?), (nil, let tail?):
             throw .damaged(tail.position, .batch(tail.firstLostBatch))
-        case (let obstacle?, _): throw obstacle
+        case (let readError?, _): throw readError
         case (nil, nil): throw .missingSegment(before)
         }
     }
@@ -265,7 +265,7 @@ struct SegmentChain {
     /// Preallocated files after the last used one.
     private(set) var blank: [UInt64] = []
     /// Why the chain does not begin further back; nil if there is no need for older segments.
-    private(set) var obstacle: WALError?
+    private(set) var readError: WALError?
 
     private enum File {
         case blank
@@ -352,14 +352,14 @@ struct SegmentChain {
         for (segment, file) in files.reversed() where next >= max(1, newest.oldest) {
             guard segment == next else { break }
             guard case .used(let header) = file else {
-                obstacle = .damaged(WALPosition(segment: segment, offset: 0), .segmentHeader)
+                readError = .damaged(WALPosition(segment: segment, offset: 0), .segmentHeader)
                 break
             }
             headers.append(header)
             next -= 1
         }
         headers.reverse()
-        if obstacle == nil, next >= max(1, newest.oldest) { obstacle = .missingSegment(next) }
+        if readError == nil, next >= max(1, newest.oldest) { readError = .missingSegment(next) }
     }
 
     /// The error to report if the replay ended at `end` of the newest used segment although batch

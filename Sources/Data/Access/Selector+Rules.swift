@@ -110,9 +110,15 @@ extension Selector {
             if !commands[spec.id] { firstArguments[spec.id, default: []].append(Word(parts[1])) }
         }
         // The new rule overrides earlier ones for the same commands, so the list cannot grow without end.
-        let family = Word(name) + [bar]
-        commandRules.removeAll { $0.dropFirst() == name || $0.dropFirst().starts(with: family) }
+        commandRules.removeAll { Self.rule($0, names: name) }
         commandRules.append(rule)
+    }
+
+    /// Whether a rule is for this command or category, or for one of the command's subcommands.
+    private static func rule(_ rule: Word, names name: some Collection<UInt8>) -> Bool {
+        let subject = rule.dropFirst()
+        return subject.starts(with: name)
+            && [nil, UInt8(ascii: "|")].contains(subject.dropFirst(name.count).first)
     }
 
     private mutating func set(_ spec: CommandSpec, _ isAllowed: Bool) {
@@ -124,12 +130,8 @@ extension Selector {
     /// A command that a rule names, and that some nodes of a cluster at this version may not know.
     func command(newerThan version: UInt32) -> CommandSpec? {
         CommandTable.all.first { spec in
-            guard spec.namedSince > version else { return false }
-            let name = Word(spec.name.description.utf8)
-            return commandRules.contains {
-                $0.dropFirst().elementsEqual(name)
-                    || $0.dropFirst().starts(with: name + [UInt8(ascii: "|")])
-            }
+            spec.namedSince > version
+                && commandRules.contains { Self.rule($0, names: spec.name.description.utf8) }
         }
     }
 

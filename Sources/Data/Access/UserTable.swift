@@ -180,9 +180,13 @@ public struct UserTable: Sendable {
     // MARK: In the cluster's settings
 
     /// Why a cluster at this version must not store these users; nil if it may. A node exits at a rule that it does not know.
-    public func refusal(atClusterVersion version: UInt32) -> String? {
+    ///
+    /// - Parameter table: evaluated only if some command is newer than `version`, because decoding many users is slow.
+    public static func refusal(
+        of table: @autoclosure () -> UserTable?, atClusterVersion version: UInt32
+    ) -> String? {
         guard CommandTable.all.contains(where: { $0.namedSince > version }) else { return nil }
-        for user in all {
+        for user in table()?.all ?? [] {
             for selector in user.rules.selectors {
                 guard let spec = selector.command(newerThan: version) else { continue }
                 return

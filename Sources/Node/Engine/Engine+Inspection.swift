@@ -256,21 +256,21 @@ extension Engine {
         schedule(isFull: true)
         // Returning memory to the system may wait.
         outbox.releasesMemory = false
-        let findings: [(String, Bool)] = [
-            ("writes to the WAL", outbox.batch != nil),
-            ("has other work for the host", !outbox.hasOnlyRoutineWork),
-            ("sends to a peer", !outbox.linksToFlush.isEmpty),
-            ("replies to a client", !outbox.sessionsToFlush.isEmpty),
-            ("logs \(outbox.lines.map(\.text))", !outbox.lines.isEmpty),
-            ("leaves more work", context.needsFullTurn),
-            ("changes what is refused", context.capacity.refusal != limits.refusal),
-            // Expiry times are rounded to milliseconds.
-            (
-                "finds a timer in \((nextDeadline - now.boot).milliseconds) ms that was not scheduled",
-                nextDeadline < scheduled.1 - .milliseconds(1)
-            ),
-        ]
-        let work = findings.filter(\.1).map(\.0)
+        var work: [String] = []
+        func finding(_ text: @autoclosure () -> String, if isFound: Bool) {
+            if isFound { work.append(text()) }
+        }
+        finding("writes to the WAL", if: outbox.batch != nil)
+        finding("has other work for the host", if: !outbox.hasOnlyRoutineWork)
+        finding("sends to a peer", if: !outbox.linksToFlush.isEmpty)
+        finding("replies to a client", if: !outbox.sessionsToFlush.isEmpty)
+        finding("logs \(outbox.lines.map(\.text))", if: !outbox.lines.isEmpty)
+        finding("leaves more work", if: context.needsFullTurn)
+        finding("changes what is refused", if: context.capacity.refusal != limits.refusal)
+        // Expiry times are rounded to milliseconds.
+        finding(
+            "finds a timer in \((nextDeadline - now.boot).milliseconds) ms that was not scheduled",
+            if: nextDeadline < scheduled.1 - .milliseconds(1))
         invariant(work.isEmpty, "a skipped phase \(work.joined(separator: ", and "))")
         outbox = output
         (deadlines, nextDeadline) = scheduled

@@ -154,7 +154,7 @@ extension Membership {
         let awaited = status.muteReason != nil ? [] : peers.all.filter { isAwaited($0, peers) }
         guard status.muteReason != nil || !awaited.isEmpty else { return }
         let names = awaited.map {
-            "\($0.name) at \($0.host):\($0.port) (\(obstacle(to: $0, peers)))"
+            "\($0.name) at \($0.host):\($0.port) (\(connectionProblem(of: $0, peers)))"
         }
         let whom = names.isEmpty ? "" : " for=\"\(names.joined(separator: ", "))\""
         context.log(.warning, "waiting reason=\"\(reason)\"\(whom)")
@@ -182,13 +182,13 @@ extension Membership {
             || status.membership == .empty && peer.hello?.membership != .empty
     }
 
-    private func obstacle(to peer: PeerState, _ peers: borrowing Peers) -> String {
+    private func connectionProblem(of peer: PeerState, _ peers: borrowing Peers) -> String {
         // Such a link is kept open because the peer could add this node to its cluster.
         let isElsewhere = peers.links.openIndices.contains {
             peers.links[$0].applicant?.name == peer.name
                 && peers.links[$0].applicant?.membership == .bound
         }
         if isElsewhere { return "it has data: it belongs to a cluster already" }
-        return peer.obstacle.isEmpty ? "not reachable" : peer.obstacle
+        return peer.connectionError.isEmpty ? "not reachable" : peer.connectionError
     }
 }

@@ -25,7 +25,7 @@ extension Membership {
                 "too-few-hosts hosts=\(count) replication-factor=\(map.replicationFactor) effect=\"groups have one replica per host\""
             )
         }
-        if let reason = map.policyObstacle, reason != self.map?.policyObstacle {
+        if let reason = map.unmetPolicyRequirement, reason != self.map?.unmetPolicyRequirement {
             context.log(.warning, "policy-unmet reason=\"\(reason)\"")
         }
         roster.adopt(map, context.configuration)

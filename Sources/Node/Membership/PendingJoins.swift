@@ -15,7 +15,7 @@ public struct PendingJoin {
     /// When to give up, or, after a failure, when to forget the pending join.
     fileprivate(set) var until: Instant
     /// Why the node is not a member yet, or cannot become one. Shown to the operator.
-    public fileprivate(set) var obstacle = ""
+    public fileprivate(set) var joinError = ""
     /// The pending join has failed. It is kept for a while, so that the operator can see the reason.
     public fileprivate(set) var isOver = false
 }
@@ -65,8 +65,8 @@ public struct PendingJoins {
         guard let at = all.firstIndex(where: { $0.number == number && !$0.isOver }) else {
             return false
         }
-        if all[at].obstacle.isEmpty {
-            all[at].obstacle =
+        if all[at].joinError.isEmpty {
+            all[at].joinError =
                 "no reply from \(all[at].host):\(all[at].peerPort) yet: check that the node runs and that this is its cluster-port"
         }
         all[at].dialAt = now + PeerState.backoffMax
@@ -79,7 +79,7 @@ public struct PendingJoins {
             return nil
         }
         invariant(!reason.isEmpty, "a pending join failed for no reason")
-        all[at].obstacle = reason
+        all[at].joinError = reason
         all[at].isOver = true
         all[at].dialAt = nil
         all[at].until = all[at].until + EngineLimits.joinTimeout
@@ -105,7 +105,7 @@ public struct PendingJoins {
             invariant(
                 !pendingJoin.isOver || pendingJoin.dialAt == nil, "a node is dialed in vain")
             invariant(
-                !pendingJoin.isOver || !pendingJoin.obstacle.isEmpty,
+                !pendingJoin.isOver || !pendingJoin.joinError.isEmpty,
                 "a pending join failed for no reason")
         }
     }

@@ -34,7 +34,7 @@ public struct PeerState {
     /// The last refusal, by the peer or by this node, so that each reason is logged once.
     public internal(set) var lastRefusal = ""
     /// The reason for the last refusal, without the rest of the log line.
-    public internal(set) var obstacle = ""
+    public internal(set) var connectionError = ""
     /// No snapshot is sent to the peer before this time: it had no space for the last one.
     public internal(set) var snapshotRetryAt = Instant(nanoseconds: .min)
     /// Until this time the peer catches up from the log where possible, because it failed to store the last snapshot.

@@ -203,7 +203,7 @@ public struct Peers: ~Copyable {
         all[at].backoff = PeerState.backoffMin
         guard !all[at].lastRefusal.isEmpty else { return false }
         all[at].lastRefusal = ""
-        all[at].obstacle = ""
+        all[at].connectionError = ""
         return true
     }
 
@@ -211,7 +211,7 @@ public struct Peers: ~Copyable {
     public mutating func noteRefusal(
         _ at: Int, _ text: String, _ reason: String, _ context: inout NodeContext
     ) {
-        all[at].obstacle = reason
+        all[at].connectionError = reason
         guard all[at].lastRefusal != text else { return }
         all[at].lastRefusal = text
         context.log(.warning, text)

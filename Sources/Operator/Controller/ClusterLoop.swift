@@ -160,12 +160,12 @@ final class ClusterLoop {
         failedPasses += 1
         log("observation-failed", ["cluster": label, "error": "\(error)"])
         guard !(error is APIError) || failedPasses >= Self.failedPassesMin else { return }
-        let obstacle =
+        let failure =
             error as? ReconcileError
             ?? ReconcileError(
                 reason: error is InvalidSpec ? "InvalidSpec" : "ObservationFailed",
                 description: "\(error)")
-        let status = obstacle.status(
+        let status = failure.status(
             after: Status(resource["status"]), generation: resource.generation, now: currentTime())
         if let changes = try? await write(status) { await announce(changes) }
     }

@@ -39,8 +39,8 @@ extension Reconciler {
         }
         if isDown(ordinal) {
             deleteStoppedPod(ordinal, pod)
-        } else if let obstacle = obstacle(toStopping: ordinal) {
-            wait(reason, "waiting for \(obstacle) before stopping \(name)")
+        } else if let unmetCondition = unmetCondition(toStopping: ordinal) {
+            wait(reason, "waiting for \(unmetCondition) before stopping \(name)")
         } else if hasUnusedPod {
             propose(.deletePod(ordinal, pod.identity))
         } else {

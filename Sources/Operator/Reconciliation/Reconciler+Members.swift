@@ -42,7 +42,7 @@ extension Reconciler {
     }
 
     /// What to wait for before this node may stop; nil if it may stop now.
-    func obstacle(toStopping ordinal: Int) -> String? {
+    func unmetCondition(toStopping ordinal: Int) -> String? {
         guard let cluster, isServing else { return "the cluster to become available" }
         // The cluster's own verdict overlooks drained nodes, and pods that are terminating but still reply.
         if let other = memberOrdinals.first(where: { delays($0, stopOf: ordinal) }) {

@@ -42,21 +42,23 @@ extension Reconciler {
         guard let (ordinal, pod) = outdated.first(where: { !$0.value.isReady }) ?? outdated.first,
             status.disruption == nil
         else { return }
-        if let obstacle = obstacle(toRestarting: ordinal) {
-            wait("Restarting", "waiting for \(obstacle) before restarting \(spec.podName(ordinal))")
+        if let unmetCondition = unmetCondition(toRestarting: ordinal) {
+            wait(
+                "Restarting",
+                "waiting for \(unmetCondition) before restarting \(spec.podName(ordinal))")
         } else {
             begin(.restart, of: ordinal, uid: pod.identity.uid)
         }
     }
 
-    private func obstacle(toRestarting ordinal: Int) -> String? {
+    private func unmetCondition(toRestarting ordinal: Int) -> String? {
         guard canRecreatePods else { return "the StatefulSet" }
         // Pods that are no members yet count too: they may be the first to show that the image is bad.
         if let other = (0..<spec.replicas).first(where: { delays($0, stopOf: ordinal) }) {
             return describe(other)
         }
         if spec.holdVersion, !isVersionHeld { return "all nodes to hold the cluster's version" }
-        return obstacle(toStopping: ordinal)
+        return unmetCondition(toStopping: ordinal)
     }
 
     mutating func continueRestart(_ restart: Disruption) {

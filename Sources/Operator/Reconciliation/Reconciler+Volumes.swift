@@ -77,20 +77,21 @@ extension Reconciler {
 
     /// Whether the cluster can do without this volume. If not, it notes what it waits for.
     private mutating func requireOtherCopies(of ordinal: Int) -> Bool {
-        var obstacle = obstacle(toStopping: ordinal)
+        var unmetCondition = unmetCondition(toStopping: ordinal)
         if isDown(ordinal), isServing {
             // Two unusable volumes must not wait for each other.
-            obstacle = memberOrdinals.first {
+            unmetCondition = memberOrdinals.first {
                 let claim = observed.claims[$0]
                 let isQueued = claim?.wantsReplacement == true && isDown($0)
                 return $0 != ordinal && (claim?.isTerminating == true || !isUp($0) && !isQueued)
             }.map(describe)
         } else if isDown(ordinal), status.clusterID == nil, !isOpenToClients {
-            obstacle = nil
+            unmetCondition = nil
         }
-        guard let obstacle else { return true }
+        guard let unmetCondition else { return true }
         wait(
-            "ReplacingVolume", "waiting for \(obstacle) before replacing \(spec.claimName(ordinal))"
+            "ReplacingVolume",
+            "waiting for \(unmetCondition) before replacing \(spec.claimName(ordinal))"
         )
         return false
     }

@@ -85,12 +85,12 @@ extension ClusterAdmin {
                 + (found.reading > 0 ? ", is a read replica of \(found.reading)" : "")
             switch found.state {
             case "refused":
-                throw AdminError(.refused, "\(address) cannot be added: \(found.obstacle)")
+                throw AdminError(.refused, "\(address) cannot be added: \(found.joinError)")
             case "met":
                 return .init(
                     0, of: 1,
                     "\(address): "
-                        + (found.obstacle.isEmpty ? "waiting for a connection" : found.obstacle))
+                        + (found.joinError.isEmpty ? "waiting for a connection" : found.joinError))
             case "member":
                 // A node that has moved is a member at once, even if it does not accept the others yet.
                 let member = try await memberStatus().members.filter { $0.number == found.number }

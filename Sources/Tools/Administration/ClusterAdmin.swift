@@ -115,7 +115,7 @@ public struct ClusterAdmin: Sendable {
                 "witness": .bool(line.isWitness), "link": .string(line.link),
                 "votes": .integer(line.voting), "groups": .integer(line.groups),
                 "leads": .array(line.leads.map(JSON.integer)), "lag": JSON(lag),
-                "obstacle": JSON(line.obstacle.isEmpty ? nil : line.obstacle),
+                "obstacle": JSON(line.joinError.isEmpty ? nil : line.joinError),
                 "region": .string(line.region), "read_replicas": .integer(line.reading),
             ]
         }
@@ -207,7 +207,7 @@ public struct NodeLine: Sendable {
     public var leads: [Int] { fields.integers("leads") }
     public var isWitness: Bool { fields["witness"] == "yes" }
     /// Why it is not a member yet, or cannot become one.
-    var obstacle: String { fields["obstacle"] }
+    var joinError: String { fields["obstacle"] }
     /// Its largest lag, in log entries, in the groups that the queried node leads; nil if that leads none.
     var lag: Int? { Int(fields["lag"]) }
     var clusterPort: Int { fields.integer("cluster-port") }

@@ -108,9 +108,10 @@ extension ClusterStatus {
                 "too few nodes: \(scarceReplicas) for replication-factor \(replicationFactor). Add a node, or lower the factor"
             )
         }
-        if let obstacle = policy?.obstacle {
+        if let unmetRequirement = policy?.unmetRequirement {
             lines.append(
-                "the placement policy cannot be met: \(obstacle). Add nodes, or change the policy")
+                "the placement policy cannot be met: \(unmetRequirement). Add nodes, or change the policy"
+            )
         }
         if let warning = archive?.warning { lines.append(warning) }
         if let notice = archive?.notice { lines.append("archive: \(notice)") }

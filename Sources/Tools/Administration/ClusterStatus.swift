@@ -266,7 +266,7 @@ public struct ClusterStatus: Sendable {
         on node: Int, of group: NodeStatus.Group, _ replicas: [Int: NodeStatus.Replica],
         leader: Int?
     ) -> Replica {
-        let obstacle: String? =
+        let reason: String? =
             switch reports[node]?.readers[group.number] {
             case "suspended": "suspended for lack of memory"
             case "loading": "loading"
@@ -274,7 +274,7 @@ public struct ClusterStatus: Sendable {
             }
         return Replica(
             node: name(of: node), role: "reader", lag: Self.lag(of: node, replicas, leader: leader),
-            problem: obstacle)
+            problem: reason)
     }
 
     private static func lag(of node: Int, _ replicas: [Int: NodeStatus.Replica], leader: Int?)

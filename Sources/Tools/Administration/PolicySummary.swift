@@ -6,8 +6,8 @@ public struct PolicySummary: Sendable {
     private let leaderRegions, readRegions: [String]
     private let readReplicas: Int
     /// Why the nodes cannot meet it, even if all of them are up.
-    let obstacle: String?
-    /// Why the policy is not met: `obstacle`, or else what is wrong with the first misplaced group. Nil if it is met.
+    let unmetRequirement: String?
+    /// Why the policy is not met: `unmetRequirement`, or else what is wrong with the first misplaced group. Nil if it is met.
     public let unmet: String?
 
     /// Nil if no node has a region and no policy is set.
@@ -19,11 +19,11 @@ public struct PolicySummary: Sendable {
         leaderRegions = fields.words("leader-region")
         readRegions = fields.words("read-regions")
         readReplicas = fields.integer("read-replicas")
-        obstacle = fields["obstacle"]
+        unmetRequirement = fields["obstacle"]
         let violations = map.groups.compactMap { group in
             group.violation.map { "group \(group.number): \($0)" }
         }
-        unmet = obstacle ?? violations.first
+        unmet = unmetRequirement ?? violations.first
     }
 
     /// One line for `skein status`, in the words of the configuration file.

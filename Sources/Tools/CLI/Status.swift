@@ -45,7 +45,7 @@ struct Status: ParsableCommand {
         var told = ""
         while true {
             let isLast = ContinuousClock.now >= deadline
-            let obstacle: String
+            let reason: String
             do {
                 let status = try await admin.status()
                 // With fewer than three replicas, waiting would not help.
@@ -55,16 +55,16 @@ struct Status: ParsableCommand {
                     guard wait else { throw ExitCode(status.verdict.code) }
                     throw ExitCode(status.isSafeToStopNode ? 0 : max(1, status.verdict.code))
                 }
-                obstacle = status.summary
+                reason = status.summary
             } catch let error as AdminError {
                 // The member may be the node that is just being restarted.
                 if isLast || [.unauthenticated, .forbidden].contains(error.kind) {
                     throw giveUp(error)
                 }
-                obstacle = error.description
+                reason = error.description
             }
-            if obstacle != told { complain("waiting: \(obstacle)") }
-            told = obstacle
+            if reason != told { complain("waiting: \(reason)") }
+            told = reason
             try await Task.sleep(for: .milliseconds(250))
         }
     }

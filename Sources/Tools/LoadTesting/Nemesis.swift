@@ -43,7 +43,7 @@ struct Nemesis {
     var warnings: [String] { leftovers + (attempts == 0 ? ["no fault was caused"] : []) }
 
     /// A run without the faults that were asked for proves too little.
-    var obstacles: [String] {
+    var inconclusiveReasons: [String] {
         attempts > 0 && successes == 0
             ? ["all \(attempts) attempts to cause a fault have failed"] : []
     }

@@ -119,7 +119,7 @@ public struct Verify: ParsableCommand {
         var result = run.finish()
         result.crashes = cluster?.crashes ?? []
         result.warnings += target.warnings + (nemesis?.warnings ?? [])
-        result.obstacles += nemesis?.obstacles ?? []
+        result.inconclusiveReasons += nemesis?.inconclusiveReasons ?? []
         if let cluster, result.verdict != .noAnomaly {
             cluster.keepsFiles = true
             result.warnings.append("the nodes' logs and data are kept in \(cluster.directory)")

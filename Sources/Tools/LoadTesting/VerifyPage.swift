@@ -31,7 +31,8 @@ struct VerifyPage {
     init(_ report: VerifyReport) { self.report = report }
 
     var html: String {
-        let notes = report.crashes + report.obstacles + report.warnings.map { "Warning: " + $0 }
+        let notes =
+            report.crashes + report.inconclusiveReasons + report.warnings.map { "Warning: " + $0 }
         let events = timeline.events.map { ["\($0.time.tenths) s", $0.text] }
         return """
             <!doctype html>

@@ -34,7 +34,7 @@ struct VerifyReport {
     let title: String
     let timeline: VerifyTimeline
     /// Why the absence of anomalies would prove little.
-    var obstacles: [String] = []
+    var inconclusiveReasons: [String] = []
     var warnings: [String] = []
     /// Of the nodes of `--local`.
     var crashes: [String] = []
@@ -52,7 +52,7 @@ struct VerifyReport {
                 "\(plural(verdict.undecided, "history", "histories")) of \(workload) had too many unknown outcomes to be checked"
             // A few are to be expected in a long run with many faults.
             if verdict.undecided * 10 > keyCount {
-                obstacles.append(text)
+                inconclusiveReasons.append(text)
             } else {
                 warnings.append(text)
             }
@@ -78,7 +78,7 @@ struct VerifyReport {
 
     var verdict: Verdict {
         !findings.isEmpty || !crashes.isEmpty
-            ? .anomalies : obstacles.isEmpty ? .noAnomaly : .inconclusive
+            ? .anomalies : inconclusiveReasons.isEmpty ? .noAnomaly : .inconclusive
     }
 
     /// The verdict in one sentence.
@@ -132,7 +132,7 @@ struct VerifyReport {
                 lines += table(Counterexample.columns, history.steps.map(\.cells)).map { "  " + $0 }
                 lines += history.omission.map { ["  " + $0] } ?? []
             }
-            lines += [""] + crashes + warnings.map { "warning: " + $0 } + obstacles
+            lines += [""] + crashes + warnings.map { "warning: " + $0 } + inconclusiveReasons
             let style = verdict == .noAnomaly ? Style.green : verdict == .anomalies ? .red : .yellow
             return lines + [style(summary) + (page.map { " The report: \($0)" } ?? "")]
         }
@@ -173,7 +173,8 @@ struct VerifyReport {
             "verdict": .string(verdict.rawValue), "workloads": .array(counts),
             "anomalies": .array(anomalies),
             "crashes": JSON(crashes), "events": .array(events), "outages": .array(outages),
-            "obstacles": JSON(obstacles), "warnings": JSON(warnings), "report": JSON(page),
+            "obstacles": JSON(inconclusiveReasons), "warnings": JSON(warnings),
+            "report": JSON(page),
         ]
     }
 }

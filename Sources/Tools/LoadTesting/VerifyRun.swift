@@ -41,7 +41,7 @@ final class VerifyRun: @unchecked Sendable {
     private var timeline: VerifyTimeline
     private var coverage = VerifyCoverage()
     /// Why the run cannot continue.
-    private var obstacle: String?
+    private var abortReason: String?
 
     init(_ target: VerifyTarget, clientsPerWorkload: Int, rate: Int, duration: Interval) {
         self.target = target
@@ -60,7 +60,7 @@ final class VerifyRun: @unchecked Sendable {
 
     private var isOver: Bool {
         now >= .zero + duration || Interruption.isRequested
-            || lock.withLock { _ in obstacle != nil }
+            || lock.withLock { _ in abortReason != nil }
     }
 
     func start() {
@@ -136,7 +136,7 @@ final class VerifyRun: @unchecked Sendable {
     private func note(_ error: any Error, of address: String) {
         lock.withLock { _ in
             if error is VerifyTarget.UnsupportedTarget {
-                obstacle = obstacle ?? "\(error)"
+                abortReason = abortReason ?? "\(error)"
             } else {
                 timeline.note(failure: "\(error)", of: address, at: now)
             }
@@ -199,22 +199,23 @@ final class VerifyRun: @unchecked Sendable {
     func finish() -> VerifyReport {
         running.wait()
         var report = VerifyReport(title: target.title, timeline: timeline)
-        if let obstacle { report.obstacles.append(obstacle) }
+        if let abortReason { report.inconclusiveReasons.append(abortReason) }
         say("reading all keys once more")
-        do { if obstacle == nil { try readAll() } } catch {
-            report.obstacles.append(
+        do { if abortReason == nil { try readAll() } } catch {
+            report.inconclusiveReasons.append(
                 "the final reads fail, so lost writes may have gone unnoticed: \(error)")
         }
         do { try deleteKeys() } catch {
             report.warnings.append("keys below \(prefix) may be left: \(error)")
         }
-        if obstacle == nil, let shortfall = coverage.shortfall {
-            report.obstacles.append(shortfall)
+        if abortReason == nil, let shortfall = coverage.shortfall {
+            report.inconclusiveReasons.append(shortfall)
         }
         say("checking the histories")
         for workload in workloads {
             report.add(workload.check(), of: workload.name, keyCount: workload.keys.count)
-            if let watch = workload as? ChangesWorkload, watch.deliveredCount == 0, obstacle == nil
+            if let watch = workload as? ChangesWorkload, watch.deliveredCount == 0,
+                abortReason == nil
             {
                 report.warnings.append("the watch has delivered no change")
             }

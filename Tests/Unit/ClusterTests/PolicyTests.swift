@@ -63,7 +63,7 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
         let map = cluster.map
         #expect(cluster.voterRegions == [voters])
         #expect(cluster.regions(map.systemVoters) == system)
-        #expect(map.policyObstacle == nil && cluster.violations.isEmpty)
+        #expect(map.unmetPolicyRequirement == nil && cluster.violations.isEmpty)
         let founded = PlacementPlanner.found(
             [.all], on: map.members, replicationFactor: factor, policies: map.policies)
         #expect(cluster.regions(founded[0].placement.voters) == voters)
@@ -120,7 +120,7 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
     @Test func `an impossible policy from a file is reported, and costs no replica`() throws {
         let cluster = try ModelCluster("abc", ["leader-region": "a"])
         #expect(cluster.voterRegions == ["abc"])
-        #expect(cluster.map.policyObstacle != nil)
+        #expect(cluster.map.unmetPolicyRequirement != nil)
         #expect(cluster.violations == ["not all of its voters are in a"])
     }
 
@@ -266,7 +266,7 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
             try cluster.run(steps: pick(5, 50))
             try cluster.apply(.away(node, false))
             try cluster.settle()
-            #expect(cluster.map.policyObstacle != nil || cluster.violations == [])
+            #expect(cluster.map.unmetPolicyRequirement != nil || cluster.violations == [])
             #expect(cluster.voters.allSatisfy { $0.count == cluster.map.replicationFactor })
         }
     }

@@ -147,12 +147,12 @@ public struct Reader: ~Copyable {
         var ofReads = serveBacklog(
             clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
         if clock != nil, !queries.isEmpty || !slowQueries.isEmpty {
-            for isSlow in [false, true] {
-                exchangeBacklog(withSlowQueries: isSlow)
+            for queue in [QueryQueue.fast, .slow] {
+                exchangeBacklog(with: queue)
                 let ofQueries = serveBacklog(
                     clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts,
                     &random)
-                exchangeBacklog(withSlowQueries: isSlow)
+                exchangeBacklog(with: queue)
                 if let ofQueries { ofReads = max(ofReads ?? .min, ofQueries) }
             }
         }
@@ -164,8 +164,8 @@ public struct Reader: ~Copyable {
         return (ofReads, ofWatches)
     }
 
-    private mutating func exchangeBacklog(withSlowQueries isSlow: Bool) {
-        if isSlow { swap(&backlog, &slowQueries) } else { swap(&backlog, &queries) }
+    private mutating func exchangeBacklog(with queue: QueryQueue) {
+        if queue == .slow { swap(&backlog, &slowQueries) } else { swap(&backlog, &queries) }
     }
 
     /// Serves waiting reads in order, as long as their round is confirmed and their index is

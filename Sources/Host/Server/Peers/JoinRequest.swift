@@ -144,7 +144,7 @@ final class JoinRequest: TCPStreamOwner {
     }
 
     /// Why the member has refused this node, according to the lines of `SKEIN.NODES`.
-    private func ownObstacle(in lines: [Substring], _ stream: TCPStream) -> Substring? {
+    private func ownJoinError(in lines: [Substring], _ stream: TCPStream) -> Substring? {
         let own = (
             host: stream.localAddress?.host ?? "", port: ":\(host.engine.configuration.peerPort)"
         )
@@ -183,8 +183,8 @@ final class JoinRequest: TCPStreamOwner {
         } else if let problem = lines.last, problem.hasPrefix("-"), problem.count > 1 {
             // AUTH may fail because no password is needed; what counts is the last reply.
             tell(String(problem.dropFirst()))
-        } else if lines.last == "+OK", let obstacle = ownObstacle(in: lines, stream) {
-            tell(String(obstacle))
+        } else if lines.last == "+OK", let joinError = ownJoinError(in: lines, stream) {
+            tell(String(joinError))
         }
         if self.count == memory.count { stream.pauseReading() }
     }

@@ -114,9 +114,7 @@ public struct Tracker {
         // The name of a namespace is not a key, nor is a cursor.
         guard !spec.hasOwnNamespace else { return }
         if case .everyGroup(.scan) = spec.scope { return }
-        if case .everyGroup(.flush) = spec.scope {
-            for client in clients where client.options.mode != .broadcast { dropAll(of: client) }
-        }
+        if case .everyGroup(.flush) = spec.scope { return noteFlush() }
         let isRead = spec.flags.contains(.readonly)
         if spec.isWrite, !isRead, !readers.isEmpty {
             let writer = client?.writer ?? 0
@@ -131,6 +129,11 @@ public struct Tracker {
         client.readsEnd = nextTicket
         guard client.options.mode != .broadcast else { return }
         spec.keys.forEachKey(of: request) { register(request[$0], for: client) }
+    }
+
+    /// Call when a flush has been sent. Invalidates all keys that clients have read.
+    public mutating func noteFlush() {
+        for client in clients where client.options.mode != .broadcast { dropAll(of: client) }
     }
 
     /// Invalidates a read's keys at once, because it was executed before its client's tracking was on.

@@ -195,7 +195,9 @@ extension Membership {
         _ context: borrowing NodeContext
     ) -> String? {
         guard let encoded = values[ClusterSettings.usersKey] else { return nil }
-        return (try? UserTable(decoding: encoded, reusing: context.access.users))?.refusal(
+        let current = context.access.users
+        return UserTable.refusal(
+            of: try? UserTable(decoding: encoded, reusing: current),
             atClusterVersion: clusterVersion)
     }
 

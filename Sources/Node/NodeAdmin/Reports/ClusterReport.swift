@@ -124,7 +124,7 @@ enum ClusterReport {
                     texts: [
                         ("id", "-"), ("name", "-"), ("host", pendingJoin.host),
                         ("state", pendingJoin.isOver ? "refused" : "met"), ("link", "down"),
-                        ("obstacle", pendingJoin.obstacle),
+                        ("obstacle", pendingJoin.joinError),
                     ],
                     numbers: [
                         ("number", 0), ("port", Int(pendingJoin.clientPort)),

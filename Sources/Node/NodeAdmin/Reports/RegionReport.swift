@@ -23,7 +23,7 @@ struct RegionReport {
     init(_ engine: borrowing Engine, _ health: ClusterHealth) {
         guard let map = engine.context.map, map.usesPolicies else { return }
         isPolicyMet =
-            map.policyObstacle == nil
+            map.unmetPolicyRequirement == nil
             && map.groups.allSatisfy { map.policyViolation(of: $0) == nil }
         let regions = map.regions
         for (id, group) in health.groups {

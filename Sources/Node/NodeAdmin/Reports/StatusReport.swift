@@ -172,7 +172,9 @@ enum StatusReport {
                 ("read-regions", policy.readRegions.joined(separator: ",")),
                 ("overrides", String(decoding: overrides, as: UTF8.self)),
             ], numbers: [("read-replicas", policy.readersPerRegion)])
-        if let obstacle = map.policyObstacle { line.texts.append(("obstacle", obstacle)) }
+        if let unmetRequirement = map.unmetPolicyRequirement {
+            line.texts.append(("obstacle", unmetRequirement))
+        }
         return line
     }
 

@@ -63,9 +63,7 @@ extension Clients {
             }
         }
         if case .started = step, case .everyGroup(.flush) = command.spec.scope {
-            dispatcher.consumers.tracker.note(
-                PackedRequest(command.request.arguments).request, command.spec, of: nil,
-                nextTicket: 0)
+            dispatcher.consumers.tracker.noteFlush()
         }
         if case .node(.client) = command.spec.scope { return }
         if sessions[index].transaction == nil { sessions[index].tracking?.isExcepted = false }

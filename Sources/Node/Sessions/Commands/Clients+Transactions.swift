@@ -46,8 +46,8 @@ extension Clients {
         guard let transaction = sessions[index].transaction else {
             return reply(index, "ERR EXEC without MULTI", &context)
         }
-        if let obstacle = check(index, transaction, isOnce: !once.isEmpty, &context) {
-            return stop(index, at: obstacle, &context)
+        if let refusal = check(index, transaction, isOnce: !once.isEmpty, &context) {
+            return stop(index, at: refusal, &context)
         }
         if once.isEmpty, transaction.isOwnAlone, sessions[index].watched.isEmpty {
             sessions[index].endTransaction()
@@ -60,10 +60,10 @@ extension Clients {
         let arguments = Array(once) + transaction.request(after: sessions[index].watched.conditions)
         let kind: CommandKind = once.isEmpty ? .transaction : .onceTransaction
         let group = router.group(ofTransaction: arguments, kind, context)
-        if let obstacle = admit(
+        if let refusal = admit(
             index, transaction, prefixCount: once.count, to: group, router, replicas, context)
         {
-            return stop(index, at: obstacle, &context)
+            return stop(index, at: refusal, &context)
         }
         send(index, transaction, arguments, kind, to: group, &router, &context)
         return .started
@@ -84,12 +84,12 @@ extension Clients {
         }
     }
 
-    /// Ends the transaction with the obstacle's reply, unless it only has to wait.
-    private mutating func stop(_ index: Int, at obstacle: ExecRefusal, _ context: inout NodeContext)
+    /// Ends the transaction with the refusal's reply, unless it only has to wait.
+    private mutating func stop(_ index: Int, at refusal: ExecRefusal, _ context: inout NodeContext)
         -> NodeCommandStep?
     {
         let step: NodeCommandStep?
-        switch obstacle {
+        switch refusal {
         case .backpressure: return retryLater(index, context)
         case .queueFull(let time):
             _ = dispatcher.blocked(&sessions[index], progressAt: time, context)

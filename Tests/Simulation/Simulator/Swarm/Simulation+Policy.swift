@@ -22,7 +22,7 @@ extension Simulation {
     /// Waits until all voters, leaders and read replicas are where the policy wants them, if the nodes can meet it.
     /// - Returns: false if a violation was found.
     func demandPolicy() -> Bool {
-        guard options.hasPolicy, map?.policyObstacle == nil else { return true }
+        guard options.hasPolicy, map?.unmetPolicyRequirement == nil else { return true }
         // A preferred node that has lost the leadership repeatedly waits longer for it.
         let bound = options.healing + .seconds(60)
         if advance(inSteps: .milliseconds(100), within: bound, until: { policyBreaches.isEmpty }) {
