@@ -1,14 +1,23 @@
 """A cluster in which one node runs this release, and two run the previous one."""
 
 import os
+import random
 
-from ..harness import PREVIOUS, wait
-from ..harness.resp import Error, table
+import pytest
+
+from Tests.Tools.differential.modules.cases import QUERIES, execute, is_refusal, verdict
+from Tests.Tools.differential.modules.main import search_episode, shown
+from Tests.Tools.differential.modules.schemas import INDEX
+from ..etcd.client import refusal
+from ..etcd.support import EtcdSite
+from ..harness import PREVIOUS, SERVER, wait
+from ..harness.resp import Connection, Error, info, table
 
 
-def mixed(site, *lines):
-    """Returns the nodes, the new one first."""
+def mixed(site, *lines, new=()):
+    """Returns the nodes, the new one first. Only that one gets the directives in `new`."""
     members = site.members(3, "cluster-version-hold yes", *lines)
+    members[0].lines += new
     for node in members[1:]:
         node.server = os.path.join(PREVIOUS, "skein-server")
     return [node.ready() for node in [node.start() for node in members]]
@@ -28,10 +37,75 @@ def test_rules_that_name_new_commands(site):
         node.check()
 
 
+def test_file_with_a_rule_that_names_a_new_command(site):
+    """The new node enforces its own users, and does not pass them on."""
+    members = mixed(site, new=["user default on >secret ~* &* +@all", "user reader on >secret +ft.explain"])
+    new, old = (site.client(node.port) for node in members[:2])
+    assert new("GET key").startswith("NOAUTH")
+    assert new("AUTH secret") == "OK" and new("SET key value") == "OK"
+    members[0].logs("settings-not-stored", "needs cluster version")
+    assert old("ACL USERS") == [b"default"]
+    for node in members:
+        node.check()
+
+
+def place_leaders(site, members, numbers):
+    """Makes these nodes the leaders of groups 1, 2 and so on."""
+    client = site.client(members[0].port)
+    for group, number in enumerate(numbers, 1):
+        wait(lambda group=group, number=number: client("SKEIN.TRANSFER", group, "n%d" % number) and all(
+            table(node.port, "SKEIN.GROUPS")[group - 1]["leader"] == str(number) for node in members), "the leader has moved")
+
+
+def load_index(connection, chance):
+    """Creates a random index that the old release supports, with documents. Returns random queries for it."""
+    while True:
+        cases = list(search_episode(chance, 300, 40))
+        for case in cases:
+            if case.words[0] not in QUERIES:
+                execute(connection, case.words)
+        if not is_refusal(execute(connection, ["FT.INFO", INDEX])):
+            return [case for case in cases if case.words[0] in QUERIES]
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_rows_do_not_depend_on_the_releases_of_the_leaders(site, seed):
+    """Sort keys and loaded values must be comparable across groups. All queries match every document."""
+    members = mixed(site, "initial-groups 4", "auto-merge no")
+    connections = [Connection("127.0.0.1", node.port, 2) for node in members[:2]]
+    queries = [case._replace(words=[*case.words[:2], "*", *case.words[3:]]) for case in load_index(connections[1], random.Random(seed))]
+    results = []
+    for leaders in [2, 2, 3, 3], [1, 2, 1, 3], [1, 1, 1, 1]:
+        place_leaders(site, members, leaders)
+        results.append([(case, execute(connection, case.words)) for connection in connections for case in queries])
+    assert sum(not is_refusal(result) and len(result["rows"]) > 1 for _, result in results[0]) > 100
+    for others in results[1:]:
+        for (case, expected), (_, got) in zip(results[0], others):
+            assert verdict(case, expected, got) != "different", shown(case.words)
+
+
 def test_aggregation_through_an_old_node(site):
     members = mixed(site)
     new, old = (site.client(node.port) for node in members[:2])
     assert new("FT.CREATE documents ON JSON SCHEMA $.n AS n NUMERIC") == "OK"
     assert new.many([["JSON.SET", "document:%d" % number, "$", '{"n": %d}' % number] for number in range(12)]) == ["OK"] * 12
-    wait(lambda: old("SKEIN.TRANSFER 1 n1") and table(members[1].port, "SKEIN.GROUPS")[0]["leader"] == "1", "the new node leads")
+    place_leaders(site, members, [1])
     assert old("FT.AGGREGATE documents * GROUPBY 0 REDUCE SUM 1 @n AS sum DIALECT 3") == [1, [b"sum", b"66"]]
+
+
+def test_tenant_snapshot_with_replicas_on_old_nodes(site):
+    """An old node would exit at the request."""
+    members = EtcdSite(site).members(4, "cluster-version-hold yes", "replication-factor 3", "auto-split no")
+    for node in members:
+        node.server = os.path.join(PREVIOUS, "skein-server")
+        node.start()
+    for node in members:
+        node.ready().serves_etcd()
+    new = next(node for node in members if "leads=" not in info(node.port, "etcd")["etcd_tenant_default"])
+    new.stop()
+    new.server = SERVER
+    client = new.restart().grpc()
+    client.put("key")
+    assert refusal(client.stream("Snapshot").next) == (14, "skein: no node that can be reached has a current replica of the tenant")
+    for node in members:
+        node.check()

@@ -24,15 +24,19 @@ final class Cursor {
     /// About the memory of the query and its compiled steps.
     private let requestBytes: Int
 
-    init(_ invocation: Invocation, _ entry: IndexCatalog.Entry, now: Instant) throws(SearchError) {
+    init(_ invocation: Invocation, _ entry: IndexCatalog.Entry, _ context: borrowing NodeContext)
+        throws(SearchError)
+    {
         let request = try AggregateRequest(invocation.arguments[2...])
         // JavaScript clients keep the id in a double.
         id = Int64(invocation.seed >> 12 | 1)
         self.entry = entry
         (user, timeout, options) = (invocation.caller.name, request.timeout, request.cursor)
-        (usedAt, reader) = (now, invocation.seed)
+        (usedAt, reader) = (context.now.boot, invocation.seed)
         pipeline = try Pipeline(request, entry.definition, seed: invocation.seed)
-        retrieval = Retrieval(pipeline.selection, pipeline.ranking, index: entry.id)
+        retrieval = Retrieval(
+            pipeline.selection, pipeline.ranking, index: entry.id,
+            clusterVersion: context.cluster.clusterVersion)
         retrieval.isOrdered = pipeline.isStreaming
         requestBytes = invocation.arguments.reduce(request.expressionBytes) { $0 + $1.count + 100 }
     }

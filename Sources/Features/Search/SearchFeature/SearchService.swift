@@ -127,7 +127,7 @@ struct Invocation {
             if !request.selection.highlights.isEmpty {
                 try context.requireVersion7(for: "HIGHLIGHT")
             }
-            return try SearchJob(request, entry)
+            return try SearchJob(request, entry, clusterVersion: context.cluster.clusterVersion)
         case .explain, .explainAsLines:
             let definition = try index(named: arguments[1], in: catalog, context).definition
             let lines =
@@ -147,7 +147,7 @@ struct Invocation {
                 arguments[2], try index(named: arguments[1], in: catalog, context))
         case .aggregate:
             let entry = try index(named: arguments[1], in: catalog, context)
-            return AggregateJob(self, try Cursor(self, entry, now: context.now.boot))
+            return AggregateJob(self, try Cursor(self, entry, context))
         case .info:
             let entry = try index(named: arguments[1], in: catalog, context)
             return InfoJob(entry, aliases: catalog.aliases(of: entry.name), service)

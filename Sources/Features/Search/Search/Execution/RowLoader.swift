@@ -17,7 +17,7 @@ struct RowLoader {
     /// - Parameter limit: the most bytes of all values together.
     init(plan: Plan, limit: Int, mayAwaitValues: Bool) {
         self.plan = plan
-        reader = FieldReader(limit: limit)
+        reader = FieldReader(limit: limit, spellsBooleans: plan.selection.usesVersion6Values)
         self.mayAwaitValues = mayAwaitValues
     }
 
@@ -25,7 +25,14 @@ struct RowLoader {
     var sortsByStoredValue: Bool {
         guard case .stored(let field) = plan.sortSource, let attribute = field.attribute?.schema
         else { return false }
-        return attribute.kind != .numeric && (!attribute.isSortable || attribute.kind == .geo)
+        return attribute.kind != .numeric
+            && (!attribute.isSortable || attribute.kind == .geo
+                || sortsVerbatim(attribute) != attribute.sortsVerbatim)
+    }
+
+    private func sortsVerbatim(_ attribute: Attribute) -> Bool {
+        plan.selection.usesVersion6Values
+            ? attribute.sortsVerbatimInVersion6 : attribute.sortsVerbatim
     }
 
     /// The value that `SORTBY` compares.
@@ -47,13 +54,15 @@ struct RowLoader {
                 segment.terms[Int(key)].extracting(droppingFirst: TermSpace.headerBytes).copied)
         }
         var value = Value.missing
+        let form: FieldReader.Form =
+            attribute.isSortable && attribute.kind != .geo ? .sortable : .firstElement
         try withValue(of: segment.key(of: document), in: keyspace, &work) {
             (own, handle, work) throws(SearchError) in
-            value = try own.reader.read(field, of: handle, in: keyspace, as: .firstElement, &work)
+            value = try own.reader.read(field, of: handle, in: keyspace, as: form, &work)
         }
         guard case .text(let text) = value else { return value.isNull ? .missing : value }
         var key = ByteBuffer()
-        Analyzer.appendSortKey(of: text.span, isVerbatim: true, to: &key)
+        Analyzer.appendSortKey(of: text.span, isVerbatim: sortsVerbatim(attribute), to: &key)
         return .text(key.copyBytes())
     }
 
@@ -88,11 +97,14 @@ struct RowLoader {
         return content
     }
 
-    /// The value in a form that the client's node can decode.
-    private func travelling(_ value: Value) -> Value {
-        guard plan.selection.isFromVersion6 else { return value }
-        if case .matches(_, let json) = value { return .text(json) }
-        return value.isNull ? .missing : value
+    /// Converts a value to what Skein 0.1 loads. That release cannot decode `Value.null` or `Value.matches`.
+    private func version6Value(of value: Value) -> Value {
+        switch value {
+        case .matches(_, let json): .text(json)
+        case .numeral(_, let written) where !plan.selection.isTyped: .text(written)
+        case .null: .missing
+        default: value
+        }
     }
 
     /// Calls `body` unless the value must be awaited.
@@ -119,24 +131,25 @@ struct RowLoader {
         _ work: inout Work
     ) throws(SearchError) {
         let selection = plan.selection
-        // Version 0.1 aggregates single values in every dialect.
+        let isVersion6 = selection.usesVersion6Values
+        // Skein 0.1 aggregates single values in every dialect.
         let withMatches =
-            selection.dialect >= 3 && plan.definition.isJSON
-            && !(selection.isFromVersion6 && selection.isTyped)
+            selection.dialect >= 3 && plan.definition.isJSON && !(isVersion6 && selection.isTyped)
         for (at, source) in plan.sources.enumerated() {
             guard case .stored(let field) = source else { continue }
             // Redis reads a SORTABLE field from its index unless it is told to load it, and in dialect 3 even then.
             let isSortable =
-                field.attribute?.schema.isSortable == true
+                !isVersion6 && field.attribute?.schema.isSortable == true
                 && (withMatches || selection.implicitLoads.contains(at))
-            content.values[at] = travelling(
-                try reader.read(
-                    field, of: handle, in: keyspace, as: isSortable ? .sortable : .plain,
-                    withMatches: withMatches, &work))
+            let value = try reader.read(
+                field, of: handle, in: keyspace, as: isSortable ? .sortable : .plain,
+                withMatches: withMatches, &work)
+            content.values[at] = isVersion6 ? version6Value(of: value) : value
         }
         guard selection.loadsAll else { return }
         if plan.definition.isJSON {
-            let text = try reader.printed([keyspace.json(handle).root], inArray: withMatches, &work)
+            let text = try reader.printed(
+                [keyspace.json(handle).root], inArray: selection.dialect >= 3, &work)
             return content.fields = [[UInt8(ascii: "$")], text]
         }
         try reader.count(keyspace.bytes(of: handle) + 112 * keyspace.hash(handle).count, &work)

@@ -34,10 +34,11 @@ public struct Selection {
     /// The positions in `loads` that a step or `SORTBY` has caused, and not `LOAD` or `RETURN`.
     public var implicitLoads: Set<Int> = []
     public var highlights: [Highlight] = []
-    /// For an aggregation. Only groups of cluster version 6 look at it.
+    /// Whether this is for an aggregation. It matters only if `usesVersion6Values`.
     public var isTyped = false
-    /// Whether a node of cluster version 6 has sent it, which knows neither `Value.null` nor `Value.matches`.
-    private(set) var isFromVersion6 = false
+    /// Whether values are loaded and sorted as in Skein 0.1, which ignores `implicitLoads` and `highlights`. This is set below
+    /// cluster version 7, because the rows of groups that followed different rules could not be merged or grouped.
+    public var usesVersion6Values = false
     /// The statistics of the entire index, if the plan `needsStatistics`.
     public var statistics = Statistics()
 
@@ -106,6 +107,7 @@ public struct Selection {
             bytes.append(string: Array(name.utf8))
         }
         statistics.encode(into: &bytes)
+        guard !usesVersion6Values else { return bytes.copyBytes() }
         for number in [implicitLoads.count] + implicitLoads.sorted() + [highlights.count] {
             bytes.append(integer: number)
         }
@@ -136,8 +138,8 @@ public struct Selection {
         language = Language(rawValue: try reader.readLengthPrefixed().text)
         scorer = Scorer(rawValue: try reader.readLengthPrefixed().text) ?? .bm25Standard
         statistics = try Statistics(from: &reader)
-        isFromVersion6 = reader.remaining == 0
-        guard !isFromVersion6 else { return }
+        usesVersion6Values = reader.remaining == 0
+        guard !usesVersion6Values else { return }
         for _ in 0..<(try reader.readCount()) { implicitLoads.insert(try reader.readInteger()) }
         for _ in 0..<(try reader.readCount()) {
             highlights.append(try Highlight(decoding: try reader.readStrings()))
