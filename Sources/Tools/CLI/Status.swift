@@ -155,8 +155,10 @@ struct Status: ParsableCommand {
                 if hasLabels { row += [node.member.machine, node.member.zone] }
                 return status.regions.isEmpty ? row : row + [node.member.region]
             })
-        // Advice on adding nodes would distract from a problem.
-        if status.hasCopysetsToShow, status.verdict == .healthy { lines.append(status.growth) }
+        // Advice on adding nodes would distract from a problem, and a cluster that has never grown does not need it.
+        if status.nodes.count > status.replicationFactor, status.verdict == .healthy {
+            lines.append(status.growth)
+        }
         if let policy = status.policy { lines.append(policy.line) }
         if let archive = status.archive { lines.append(archive.line) }
         if let standby = status.standby { lines.append(standby.line) }
