@@ -117,7 +117,14 @@ class Faults:
             return str(slot)
         slot = eventually(request, "a split has begun")
         self.maybe_kill()
-        eventually(lambda: slot in [group["first-slot"] for group in self.groups()], "a group begins at " + slot)
+
+        def is_split():
+            owner = [group for group in self.groups() if int(group["first-slot"]) <= int(slot)][-1]
+            # The request is lost if the group's leader dies before it has begun the split.
+            if owner["first-slot"] != slot and owner["state"] == "settled":
+                self.cluster.call("SKEIN.SPLIT", owner["number"], slot)
+            return owner["first-slot"] == slot
+        eventually(is_split, "a group begins at " + slot)
         self.done("splits", "split at slot " + slot)
 
     def merge(self):
