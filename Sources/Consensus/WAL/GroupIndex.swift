@@ -48,6 +48,12 @@ struct GroupIndex {
         points.first.map { WALPosition(segment: UInt64($0.segment), offset: Int($0.offset)) }
     }
 
+    /// Whether the entry can be read. After damage, the first entries may be known only from a checkpoint, until the `start`
+    /// record that drops them is sealed.
+    func canLocate(_ index: LogIndex) -> Bool {
+        index >= max(first, points.first?.first ?? .max) && index <= last
+    }
+
     /// Adds a record with entries `first...last` at `place`. Returns whether that created a point.
     mutating func append(
         first: LogIndex, last: LogIndex, at place: WALPosition, bytes: Int

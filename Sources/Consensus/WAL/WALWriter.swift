@@ -148,7 +148,7 @@ extension WALWriter {
     public func fetch(group: GroupID, from first: LogIndex, upTo last: LogIndex, maxBytes: Int)
         -> WALFetch?
     {
-        guard let index = indexes.find(group), first >= index.first, first <= last,
+        guard let index = indexes.find(group), index.canLocate(first), first <= last,
             last <= index.last
         else { return nil }
         let found = index.locate(first, maxBytes: maxBytes)

@@ -29,6 +29,19 @@ import WAL
         #expect(log.obsoleteSegments == [])
     }
 
+    /// The node measures its replay before it seals its first batch.
+    @Test func `entries of a lost first segment cannot be fetched`() throws {
+        let life = try ManySegments(leavingGap: false)
+        let disk = life.killed()
+        disk.remove(1)
+        var log = try WALRecovery.open(disk, life.parameters, mayRepair: true, snapshots: { [] })
+        #expect(log.groups[0].firstIndex > 1)
+        let writer = log.takeWriter()
+        #expect(writer.firstIndex(of: GroupID(1)) == 1, "the cut is not sealed yet")
+        #expect(writer.fetch(group: GroupID(1), from: 1, upTo: 1, maxBytes: 0) == nil)
+        #expect(writer.bytes(from: 1, of: GroupID(1)) == 0)
+    }
+
     @Test func `a repair keeps the segments that continue the log`() throws {
         let life = try ManySegments(leavingGap: false)
         let disk = life.killed()
