@@ -37,17 +37,13 @@ extension Engine {
         membership.sendHelloAgain(&peers, context)
     }
 
-    /// Announces `Hello.diskBytes` when it has grown by a quarter, or shrunk by an eighth.
+    /// Announces `Hello.diskBytes` when it has changed.
     mutating func noteDiskSize(_ facts: HostFacts) {
-        let (bytes, announced) = (
-            facts.diskShare(peerCount: context.cluster.peers.count),
-            context.capacity.announcedDiskBytes
-        )
+        let estimate = facts.diskShare(peerCount: context.cluster.peers.count)
         // The directory's size is 0 until it has been measured.
         guard !context.configuration.witness, facts.diskTotalBytes > 0, facts.diskUsedBytes > 0,
-            bytes - announced > announced / 4 || announced - bytes > announced / 8
+            context.capacity.announcedDisk.update(estimate: estimate, now: context.now.boot)
         else { return }
-        context.capacity.announcedDiskBytes = bytes
         membership.sendHelloAgain(&peers, context)
     }
 }

@@ -102,7 +102,7 @@ extension Membership {
         hello.hotBytes = context.hotBytesMax ?? 0
         hello.processBytes = context.capacity.announcedBytes
         hello.disk = context.capacity.disk.condition
-        hello.diskBytes = context.capacity.announcedDiskBytes
+        hello.diskBytes = context.capacity.announcedDisk.bytes
         hello.isMemoryFull = context.capacity.isAnnouncedFull
         hello.fullTenantGroups = context.capacity.memory.fullTenantGroups.map(\.raw)
         hello.areKeysCrowdedOut = context.capacity.memory.areKeysCrowdedOut

@@ -232,7 +232,7 @@ extension Membership {
         conditions.evicts = context.configuration.eviction.policy != .noEviction
         if let map { loads.describe(map, in: &conditions) }
         let disks =
-            peers.all.map { $0.hello?.diskBytes ?? 0 } + [context.capacity.announcedDiskBytes]
+            peers.all.map { $0.hello?.diskBytes ?? 0 } + [context.capacity.announcedDisk.bytes]
         // Smaller groups do not help a disk that cannot hold its share, and one such disk must not cause hundreds of splits.
         let share = conditions.loads.values.reduce(0) { $0 + $1.bytes } / disks.count
         conditions.smallestDiskBytes = max(share, disks.filter { $0 > 0 }.min() ?? .max)

@@ -195,6 +195,9 @@ def test_frozen_receiver_fills_no_disk(site):
 def fill_small_disks(site):
     cluster = on_small_disks(site, [150] * 3, "initial-groups 8", "merge-after 1")
     client = site.client(cluster.port)
+    # Merged groups keep the WAL for `request-timeout`, in which this load would take a third of such a tiny disk.
+    overwrite(client, 36)
+    wait(lambda: len(cluster.groups()) < 8 and cluster.is_settled(), "the small groups have merged", 60)
     for _ in range(3):
         overwrite(client, 80)
         time.sleep(3)

@@ -47,6 +47,19 @@ import Testing
         #expect([0, 2, 60].map(host.diskShare) == [400, 200, 200])
     }
 
+    @Test func `a brief peak of the disk's estimated size is not announced`() {
+        var size = AnnouncedDiskSize()
+        let samples: [(second: Int64, estimate: Int)] = [
+            (0, 200), (1, 160), (2, 500), (30, 170), (31, 500), (90, 500), (91, 500),
+        ]
+        let announced = samples.map {
+            _ = size.update(
+                estimate: $0.estimate, now: Instant(nanoseconds: 0) + .seconds($0.second))
+            return size.bytes
+        }
+        #expect(announced == [200, 160, 160, 160, 160, 160, 500])
+    }
+
     /// - Parameter flushed: the size right after a flush, whose garbage may not be freed yet.
     @Test(arguments: [0, 800])
     func `defragmentation waits while new keys fill the holes`(flushed: Int) {

@@ -32,8 +32,7 @@ public struct Capacity {
     public var memory = MemoryLimits()
     /// The bytes of memory available to this process, as last announced to the peers.
     public var announcedBytes = 0
-    /// See `Hello.diskBytes`.
-    public var announcedDiskBytes = 0
+    public var announcedDisk = AnnouncedDiskSize()
     public var disk = DiskWatch()
     /// See `Hello.isMemoryFull`.
     public var isAnnouncedFull = false
