@@ -25,9 +25,10 @@ extension Engine {
         guard clients.sessions[index].isInClusterMode else {
             return reply(index, Self.noClusterMode)
         }
-        // A node that has just started would list itself as the only node, and redirect to another a moment later. That crashes phpredis.
+        // A node without links would list itself as the only node, and may redirect to another a moment later. That crashes phpredis.
         if command == .slots || command == .shards || command == .nodes,
-            !context.cluster.peers.isEmpty, context.cluster.peers.allSatisfy({ $0.hello == nil }),
+            !context.cluster.isIsolated, let members = context.map?.members, members.count > 1,
+            members.count(where: { context.isLinked(to: $0) }) == 1,
             clients.mayWait(index, upTo: .seconds(2), context)
         {
             return clients.retryLater(index, context)

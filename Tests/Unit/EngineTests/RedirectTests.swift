@@ -190,6 +190,21 @@ import Testing
         #expect(cluster.leader(2) != nil)
     }
 
+    /// phpredis crashes if it is redirected away from a master without replicas.
+    @Test func `the slot map waits for a link, unless the node is isolated`() throws {
+        let cluster = try Self.formed()
+        let client = try cluster.open(0, isInClusterMode: true)
+        for node in 1...2 { cluster.stop(node) }
+        cluster.run(milliseconds: 100)
+        #expect(cluster.ask("CLUSTER SLOTS\r\n", client, milliseconds: 300) == "")
+        try cluster.start(1)
+        cluster.run(milliseconds: 1000)
+        #expect(cluster.output(client).hasPrefix("*1\r\n*4\r\n"))
+        cluster.stop(1)
+        cluster.run(milliseconds: 4000)
+        #expect(cluster.ask("CLUSTER SLOTS\r\n", client, milliseconds: 100).hasPrefix("*1\r\n"))
+    }
+
     @Test func `a node without a redirect port is never named`() throws {
         let cluster = try EngineCluster.formed()
         let (leader, follower) = (cluster.leader()!, cluster.follower())
