@@ -80,12 +80,20 @@ extension Scenario {
     private static func outlastOutages(_ stage: Stage) throws(ScenarioError) {
         let stage = try stage.withGroup(ofTenant: stage.checkedTenant)
         _ = try grantLease(stage, seconds: 15)
-        for restarts in [false, true] {
-            stage.pass(.seconds(9))
-            for node in stage.nodes { if restarts { stage.kill(node) } else { stage.freeze(node) } }
-            stage.pass(.seconds(20))
-            for node in stage.nodes { if restarts { stage.start(node) } else { stage.thaw(node) } }
-            try stage.connect(1, to: try stage.waitForLeader())
+        // An election extends a lease once between renewals, so only the clock gets it through two outages.
+        for (restarts, outages) in [(false, 1), (true, 1), (true, 2)] {
+            stage.pass(.seconds(8))
+            for _ in 0..<outages {
+                stage.pass(.seconds(1))
+                for node in stage.nodes {
+                    if restarts { stage.kill(node) } else { stage.freeze(node) }
+                }
+                stage.pass(.seconds(20))
+                for node in stage.nodes {
+                    if restarts { stage.start(node) } else { stage.thaw(node) }
+                }
+                try stage.connect(1, to: try stage.waitForLeader())
+            }
             stage.pass(.seconds(10))
             try stage.expect(try stage.etcd(.renew([1]))[2].integer(0) == 15, "the lease is gone")
             stage.met("outages longer than the TTL")

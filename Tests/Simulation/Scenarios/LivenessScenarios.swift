@@ -1,5 +1,6 @@
 internal import Bytes
 internal import RESP
+internal import Raft
 
 @testable import Simulator
 
@@ -107,6 +108,13 @@ extension Scenario {
         try stage.expect(
             replies == [.simple("OK")] && took < bound,
             "the write amid it: \(replies.map(\.summary)) after \(took.milliseconds) ms")
+        // A transfer alone would replace the leader too, but only if that can still reach its successor.
+        let other = stage.others(than: old)[0]
+        try stage.wait("the end of its pings", within: .seconds(2)) {
+            let now = stage.simulation.nodes[other].clock.reading(at: stage.simulation.now).boot
+            let liveness = stage.simulation.nodes[other].process?.liveness
+            return liveness?.isUp(NodeID(UInt16(old)), now: now) == false
+        }
     }
 
     private static func busyLoop(_ stage: Stage) throws(ScenarioError) {

@@ -228,7 +228,8 @@ extension Scenario {
 
     /// Otherwise one node could keep a child that was built from other keys than the next one.
     private static func mergeWithRelaxedSyncs(_ stage: Stage) throws(ScenarioError) {
-        for step in [MergeStep.oneRetired, .built, .saved, .dropped] {
+        // Whether a leader syncs its entry together with the map depends on who leads, and each power cut changes that.
+        for step in Array(repeating: MergeStep.oneRetired, count: 8) + [.built, .saved, .dropped] {
             let lower = stage.simulation.liveGroups[0]
             let upper = try stage.halve(lower)
             try stage.merge(lower, upper, upTo: .decided)
