@@ -29,9 +29,17 @@ def test_deleted_and_applied_again(site):
     cluster = SkeinCluster(Operator(site), storage={"whenDeleted": "Delete"}).settle()
     old = cluster.status()["clusterID"]
     cluster.call("SET", "key", "old")
+
+    def set_finalizers(value):
+        for pod in cluster.pods():
+            site.kubectl("patch", "pod", pod, "--type=merge", "--patch", '{"metadata": {"finalizers": %s}}' % value)
+    # On a fast machine, the pods would be gone too early.
+    set_finalizers('["skein.dev/test"]')
     site.kubectl("delete", "skeincluster", "db")
     cluster.create()
-    assert cluster.objects("pods"), "the pods were gone too early for this test"
+    cluster.operator.await_passes()
+    assert [bool(pod["metadata"].get("deletionTimestamp")) for pod in cluster.objects("pods").values()] == [True] * 3
+    set_finalizers("null")
     assert cluster.settle().status()["clusterID"] != old
     assert cluster.call("GET", "key") is None
     cluster.change(storage={"whenDeleted": "Retain"})  # a finalizer would outlast the operator
