@@ -178,7 +178,7 @@ public struct Clients: ~Copyable {
     ) {
         dispatcher.bus.publishEvents(of: group, replicas, &context)
         guard !dispatcher.consumers.deferredReads.isEmpty else { return }
-        wakeDeferredReads(of: dispatcher.consumers.deferredReads.ready(in: group, replicas))
+        wakeDeferredReads(of: dispatcher.consumers.deferredReads.takeReady(in: group, replicas))
     }
 
     // MARK: Tracking, exports and the slow log

@@ -1,4 +1,5 @@
 import Bytes
+import NodeCore
 import Settings
 import Testing
 
@@ -29,6 +30,28 @@ import Testing
         cluster.send(put, writer)
         cluster.run(milliseconds: 100)
         #expect(cluster.output(waiter).contains("written"))
+    }
+
+    /// `Engine.checkSkippedPhases` stops the process if the replica wakes the client in the turn of its first reply.
+    @Test func `a wait that is over is not woken again while backpressure delays its read`() throws
+    {
+        var limits = NodeLimits()
+        limits.queueBytes = 1024
+        let cluster = try EngineCluster(limits: limits)
+        try #require(cluster.run(until: { cluster.isServing() }))
+        cluster.run(milliseconds: 1000)
+        let (follower, leader) = (cluster.follower(), try #require(cluster.leader()))
+        let (waiter, writer) = (try cluster.open(follower), try cluster.open(follower))
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.CONSISTENCY EVENTUAL\r\n", waiter) == nil)
+        cluster.hold(from: follower, to: leader)
+        cluster.send("SET filler \(String(repeating: "x", count: 4096))\r\n", writer)
+        cluster.run(milliseconds: 5)
+        cluster.send("GET other\r\nSKEIN.ETCD WAIT t 1 0 \"\" 60000\r\nPING\r\n", waiter)
+        cluster.run(milliseconds: 20)
+        #expect(cluster.output(waiter) == "$-1\r\n")
+        cluster.heal()
+        cluster.run(milliseconds: 1000)
+        #expect(cluster.output(waiter).hasSuffix("+PONG\r\n"))
     }
 
     @Test func `a node that is cut off reports no progress, even to a client of stale reads`()

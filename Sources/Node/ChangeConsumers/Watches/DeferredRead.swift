@@ -18,7 +18,8 @@ public final class DeferredRead {
     private let session: SessionID
     fileprivate let condition: any ReadCondition
     private let deadline: Instant
-    /// The group whose local replica it follows; nil while it polls.
+    /// The group whose local replica it follows. It is nil while the wait polls, and once the wait is over: if backpressure
+    /// then delays the read, the session is woken as for any other read.
     fileprivate var followed: GroupID?
     fileprivate var wakeAt = Instant.distantFuture
     private var poll: GroupRequest?
@@ -37,13 +38,14 @@ public final class DeferredRead {
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> DeferredReadStep {
         let now = context.now.boot
+        followed = nil
         guard now < deadline else { return .readLinearizably }
         wakeAt = min(deadline, now + Self.recheckInterval)
         if mayReadStale, replicas.keeps(group), replicas[group].hasState {
-            followed = group
-            return condition.step(on: replicas[group].state.context.keyspace)
+            let step = condition.step(on: replicas[group].state.context.keyspace)
+            if step == .wait { followed = group }
+            return step
         }
-        followed = nil
         if let poll {
             guard let reply = poll.reply else { return .wait }
             // An error may pass with the split or the election. If not, the last read reports it.
@@ -56,7 +58,6 @@ public final class DeferredRead {
         poll = router.send(condition.poll, to: group, waking: session, context)
         return .wait
     }
-
 }
 
 /// All deferred reads of this node. Sessions are returned in no repeatable order.
@@ -76,12 +77,14 @@ public struct DeferredReads {
         }
     }
 
-    /// The sessions whose condition the local replica of a group meets.
-    public func ready(in group: GroupID, _ replicas: borrowing LocalReplicas) -> [SessionID] {
+    /// The sessions whose condition the local replica of a group now meets. Each is returned once per `DeferredRead.advance`.
+    public func takeReady(in group: GroupID, _ replicas: borrowing LocalReplicas) -> [SessionID] {
         var ready: [SessionID] = []
         for (session, wait) in waits where wait.followed == group && replicas[group].hasState {
             let step = wait.condition.step(on: replicas[group].state.context.keyspace)
-            if step != .wait { ready.append(session) }
+            guard step != .wait else { continue }
+            wait.followed = nil
+            ready.append(session)
         }
         return ready
     }
