@@ -1,5 +1,6 @@
 """A cluster in which one node runs this release, and two run the previous one."""
 
+import json
 import os
 import random
 
@@ -82,6 +83,18 @@ def test_rows_do_not_depend_on_the_releases_of_the_leaders(site, seed):
     for others in results[1:]:
         for (case, expected), (_, got) in zip(results[0], others):
             assert verdict(case, expected, got) != "different", shown(case.words)
+
+
+def test_sort_key_is_the_first_indexed_value(site):
+    members = mixed(site)
+    new = site.client(members[0].port)
+    assert new("FT.CREATE fruit ON JSON SCHEMA $.boxes[*].names AS name TAG SORTABLE") == "OK"
+    for key, boxes in {"apple": [[], ["Apple"]], "berry": [["Berry"]], "acai": [[None], ["acai"]]}.items():
+        assert new("JSON.SET", key, "$", json.dumps({"boxes": [{"names": names} for names in boxes]})) == "OK"
+    for leader in 2, 1:
+        place_leaders(site, members, [leader])
+        assert new("FT.SEARCH fruit * SORTBY name NOCONTENT WITHSORTKEYS") == [
+            3, b"acai", b"$acai", b"apple", b"$apple", b"berry", b"$berry"]  # fmt: skip
 
 
 def test_aggregation_through_an_old_node(site):

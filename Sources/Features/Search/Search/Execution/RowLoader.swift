@@ -25,9 +25,7 @@ struct RowLoader {
     var sortsByStoredValue: Bool {
         guard case .stored(let field) = plan.sortSource, let attribute = field.attribute?.schema
         else { return false }
-        return attribute.kind != .numeric
-            && (!attribute.isSortable || attribute.kind == .geo
-                || sortsVerbatim(attribute) != attribute.sortsVerbatim)
+        return attribute.kind != .numeric && (!attribute.isSortable || attribute.kind == .geo)
     }
 
     private func sortsVerbatim(_ attribute: Attribute) -> Bool {
@@ -50,15 +48,16 @@ struct RowLoader {
             guard !key.isNaN else { return .missing }
             if attribute.kind == .numeric { return .number(key) }
             try work.charge(60)
-            return .text(
-                segment.terms[Int(key)].extracting(droppingFirst: TermSpace.headerBytes).copied)
+            let text = segment.terms[Int(key)].extracting(droppingFirst: TermSpace.headerBytes)
+                .copied
+            // Skein 0.1 also puts the keys of JSON documents in lower case.
+            let isFolded = attribute.sortsVerbatim && !sortsVerbatim(attribute)
+            return .text(isFolded ? Tokenizer.lowercased(text) : text)
         }
         var value = Value.missing
-        let form: FieldReader.Form =
-            attribute.isSortable && attribute.kind != .geo ? .sortable : .firstElement
         try withValue(of: segment.key(of: document), in: keyspace, &work) {
             (own, handle, work) throws(SearchError) in
-            value = try own.reader.read(field, of: handle, in: keyspace, as: form, &work)
+            value = try own.reader.read(field, of: handle, in: keyspace, as: .firstElement, &work)
         }
         guard case .text(let text) = value else { return value.isNull ? .missing : value }
         var key = ByteBuffer()
