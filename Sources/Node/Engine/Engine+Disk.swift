@@ -44,6 +44,6 @@ extension Engine {
         guard !context.configuration.witness, facts.diskTotalBytes > 0, facts.diskUsedBytes > 0,
             context.capacity.announcedDisk.update(estimate: estimate, now: context.now.boot)
         else { return }
-        membership.sendHelloAgain(&peers, context)
+        membership.announceDiskSize(&peers, context)
     }
 }

@@ -140,6 +140,12 @@ extension Membership {
         }
     }
 
+    /// Announces a new size of this node's disk. The smallest disk limits the size of groups, so they may now split or merge.
+    public mutating func announceDiskSize(_ peers: inout Peers, _ context: borrowing NodeContext) {
+        loads.mustPlan = true
+        sendHelloAgain(&peers, context)
+    }
+
     /// Handles a repeated hello from an admitted peer. Only its log state (`mayLackEntries`, gaps), its capacity and
     /// some settings may have changed. Throws if the boot number, store id or node id differs.
     mutating func renew(
@@ -150,7 +156,9 @@ extension Membership {
         else { throw .invalid("another hello") }
         let before = knownGaps(peers)
         peers.renewed(at, by: hello)
-        if hello.maxMemory != known.maxMemory { loads.mustPlan = true }
+        if hello.maxMemory != known.maxMemory || hello.diskBytes != known.diskBytes {
+            loads.mustPlan = true
+        }
         if knownGaps(peers) != before { sendHelloAgain(&peers, context) }
     }
 

@@ -209,6 +209,22 @@ def test_groups_stay_small_enough_for_the_disks(site):
     site.in_child(PRIVATE_MOUNTS, fill_small_disks)
 
 
+def fill_the_disk_briefly(site):
+    run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1200m", "tmpfs", site.path("disk"))
+    cluster = Cluster(site, "dir " + site.path("disk/{name}"), "merge-after 1", "wal-max-size 16mb")
+    overwrite(site.client(cluster.port), 30)
+    other = site.path("disk/other")
+    run("fallocate", "-l", str(shutil.disk_usage(site.path("disk")).free - (60 << 20)), other)
+    wait(lambda: len(cluster.groups()) > 1, "the group has split", 30)
+    os.remove(other)
+    wait(lambda: len(cluster.groups()) == 1, "the groups have merged", 150)
+
+
+@slow
+def test_idle_groups_merge_when_the_disk_has_room_again(site):
+    site.in_child(PRIVATE_MOUNTS, fill_the_disk_briefly)
+
+
 def write_at_full_speed(site, *megabytes):
     """Loads 300 MB, and overwrites them."""
     cluster = on_small_disks(site, megabytes)
