@@ -162,6 +162,34 @@ public enum Redirects {
                 && (context.cluster.hello(of: node)?.redirects.port ?? 0) != 0
     }
 
+    /// How long after its start, or after it last heard from a peer, a node expects a link to that peer.
+    private static let reconnectTime = Interval.seconds(5)
+
+    /// Whether the slot map would be misleading now, and is likely to be right soon.
+    ///
+    /// - A node that has just started would claim the groups whose leaders it does not know yet. Clients would then miss those
+    ///   leaders when they scan all masters.
+    /// - A node that can name no peer would list only itself, and phpredis crashes if it is redirected from such a map.
+    public static func isMapUnsettled(
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard let map = context.map, !context.cluster.isIsolated, !context.cluster.isExpelled
+        else { return false }
+        let (now, startedAt) = (context.now.boot, context.diagnostics.startedAt)
+        if now - startedAt < reconnectTime {
+            for group in map.keyGroups where replicas.leader(of: GroupID(group.id), context) == nil
+            {
+                return true
+            }
+        }
+        let peers = context.cluster.peers
+        guard !peers.contains(where: { isNamed($0.id, context) }) else { return false }
+        return peers.contains { peer in
+            let heardAt = context.liveness.lastHeard(from: peer.id) ?? startedAt
+            return peer.hello?.redirects.port != 0 && now - heardAt < reconnectTime
+        }
+    }
+
     /// The address at which clients reach a node, with missing fields filled in from the map where possible.
     static func address(of node: NodeID, secure: Bool, _ context: borrowing NodeContext)
         -> RedirectAddress

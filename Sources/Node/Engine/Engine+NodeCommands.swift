@@ -18,6 +18,7 @@ extension Engine {
         let command = clients.beginCommand(index)
         if case .everyGroup = command.spec.scope { context.needsFullTurn = true }
         if awaitsCut(index, command.spec) { return false }
+        if clients.awaitsSlotMap(index, command.spec, groups.replicas, context) { return false }
         var step: NodeCommandStep? =
             switch command.spec.scope {
             case .everyGroup(let kind):

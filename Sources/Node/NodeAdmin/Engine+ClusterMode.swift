@@ -25,14 +25,6 @@ extension Engine {
         guard clients.sessions[index].isInClusterMode else {
             return reply(index, Self.noClusterMode)
         }
-        // A node without links would list itself as the only node, and may redirect to another a moment later. That crashes phpredis.
-        if command == .slots || command == .shards || command == .nodes,
-            !context.cluster.isIsolated, let members = context.map?.members, members.count > 1,
-            members.count(where: { context.isLinked(to: $0) }) == 1,
-            clients.mayWait(index, upTo: .seconds(2), context)
-        {
-            return clients.retryLater(index, context)
-        }
         let view = ClusterTopology(
             secure: clients.sessions[index].info.isSecure, groups.replicas, context)
         switch command {

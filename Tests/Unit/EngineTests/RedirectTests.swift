@@ -205,6 +205,46 @@ import Testing
         #expect(cluster.ask("CLUSTER SLOTS\r\n", client, milliseconds: 100).hasPrefix("*1\r\n"))
     }
 
+    @Test func `a restarted node lists no slots before it knows their leaders`() throws {
+        let cluster = try Self.formed()
+        let (leader, follower) = (cluster.leader()!, cluster.follower())
+        cluster.stop(follower)
+        cluster.run(milliseconds: 1000)
+        cluster.hold(from: leader, to: follower)
+        try cluster.start(follower)
+        let client = try cluster.open(follower, isInClusterMode: true)
+        #expect(cluster.ask("CLUSTER SLOTS\r\n", client, milliseconds: 1200) == "")
+        cluster.heal()
+        cluster.run(milliseconds: 700)
+        let master = "*1\r\n*5\r\n:0\r\n:16383\r\n*4\r\n$8\r\n10.0.0.\(leader + 1)\r\n"
+        #expect(cluster.output(client).hasPrefix(master))
+    }
+
+    @Test(arguments: ["SLOTS", "SHARDS", "NODES"])
+    func `the slot map does not wait within a transaction`(subcommand: String) throws {
+        let cluster = try Self.formed()
+        let client = try cluster.open(0, isInClusterMode: true)
+        for node in 1...2 { cluster.stop(node) }
+        cluster.run(milliseconds: 100)
+        let replies = cluster.ask(
+            "MULTI\r\nCLUSTER \(subcommand)\r\nEXEC\r\n", client, milliseconds: 100)
+        #expect(replies.hasPrefix("+OK\r\n+QUEUED\r\n*1\r\n"))
+    }
+
+    /// The third node keeps the quorum, so the first is never isolated.
+    @Test func `the slot map waits for a peer that it can list, but not for one that stays down`()
+        throws
+    {
+        let cluster = try EngineCluster.formed { $0.redirectPort = $0.nodeName == "n3" ? 0 : 7101 }
+        let client = try cluster.open(0, isInClusterMode: true)
+        cluster.stop(1)
+        cluster.run(milliseconds: 100)
+        #expect(cluster.ask("CLUSTER SLOTS\r\n", client, milliseconds: 300) == "")
+        cluster.run(milliseconds: 5000)
+        #expect(cluster.output(client).hasPrefix("*1\r\n"))
+        #expect(cluster.ask("CLUSTER SLOTS\r\n", client, milliseconds: 100).hasPrefix("*1\r\n"))
+    }
+
     @Test func `a node without a redirect port is never named`() throws {
         let cluster = try EngineCluster.formed()
         let (leader, follower) = (cluster.leader()!, cluster.follower())

@@ -1,6 +1,7 @@
 internal import AccessControl
-public import Bytes
+internal import Bytes
 internal import ChangeConsumers
+internal import ClusterMode
 internal import CommandTasks
 public import Commands
 public import NodeCore
@@ -152,8 +153,23 @@ extension Clients {
         return nil
     }
 
+    /// Whether the command lists the slot map, and must be retried later because of `Redirects.isMapUnsettled`.
+    ///
+    /// Do not call it within a transaction, which replies at once if it has only commands like these.
+    public mutating func awaitsSlotMap(
+        _ index: Int, _ spec: CommandSpec, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        guard case .node(.cluster(let command)) = spec.scope,
+            [.slots, .shards, .nodes].contains(command), sessions[index].isInClusterMode,
+            Redirects.isMapUnsettled(replicas, context), mayWait(index, upTo: .seconds(2), context)
+        else { return false }
+        _ = retryLater(index, context)
+        return true
+    }
+
     /// Whether a command that would prefer a better moment may still call `retryLater`.
-    public mutating func mayWait(
+    mutating func mayWait(
         _ index: Int, upTo limit: Interval, _ context: borrowing NodeContext
     ) -> Bool {
         sessions[index].pipeline.waited(now: context.now.boot) < limit && takeRefusal(index) == nil
