@@ -73,12 +73,13 @@ extension ClusterStatus {
         let count = plural(copysets.count, "copyset") + "."
         // With several regions, what a node adds depends on where it is.
         guard let missing = nodesUntilCopyset, regions.count < 2 else { return count }
-        guard missing > 1 else {
-            return "\(count) The next node completes another one, and adds write throughput."
-        }
         let gain = copysets.joined().count < replicationFactor ? "redundancy" : "memory"
-        return
-            "\(count) The next node adds \(gain); write throughput grows with \(missing) more nodes."
+        let advice =
+            missing > 1
+            ? "The next node adds \(gain); write throughput grows with \(missing) more nodes."
+            : "The next node completes another one, and adds write throughput."
+        let hasZones = Set(nodes.map(\.member.zone)).count > 1
+        return "\(count) \(advice)" + (hasZones ? " Add nodes to the zones that have fewest." : "")
     }
 
     /// The refusals and warnings of all nodes, as SKEIN.HEALTH names them.
