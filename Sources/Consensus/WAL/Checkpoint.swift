@@ -108,6 +108,14 @@ struct NodeRecords: Equatable {
     private(set) var all: [Record] = []
     private(set) var bytes = 0
 
+    /// The number in the record of `WALWriter.startClass`; 0 if there is none.
+    var startNumber: UInt64 {
+        guard let bytes = all.first(where: { $0.replacing == WALWriter.startClass })?.bytes
+        else { return 0 }
+        var reader = ByteReader(bytes.span.extracting(droppingFirst: 2))
+        return (try? reader.read(UInt64.self)) ?? 0
+    }
+
     mutating func add(_ record: [UInt8], replacing: UInt32) {
         if replacing != 0 {
             all.removeAll { $0.replacing == replacing }

@@ -106,6 +106,9 @@
 //     (WALRepair.swift), takes the small state from the copy outside the log, and votes in no group
 //     until the group's leader has seen it acknowledge everything again. If that copy is damaged as
 //     well, the log is refused too: nobody knows how this node has voted.
+//  R7 A repair reuses the numbers of the segments and batches that it drops, so a lost segment that
+//     is put back later can form an intact log, which lacks entries and knows nothing of the repair.
+//     Such a log is refused: the newest state copy knows a later start of the node than it does.
 //
 // Why a dropped tail stays dropped. By W3 the next run opens a new segment, whose header names the
 // end at which recovery stopped. Once that header is durable, bytes after that end are not read.

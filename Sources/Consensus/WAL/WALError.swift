@@ -18,8 +18,8 @@ public enum WALError: Error, Equatable, Sendable {
     case damaged(WALPosition, Part)
     /// A segment is missing between others, or the oldest one is.
     case missingSegment(UInt64)
-    /// A whole segment that belongs elsewhere: it is from another log, or its number differs from
-    /// its file name.
+    /// A whole segment that belongs elsewhere: it is from another log or from before a repair, or
+    /// its number differs from its file name.
     case foreignSegment(UInt64, reason: StaticText)
     /// A segment of a format version that this build does not know.
     case unknownVersion(segment: UInt64, UInt32)
@@ -72,24 +72,32 @@ public func segmentNumber(ofFile name: String) -> UInt64? {
 
 extension WALError: CustomStringConvertible {
     /// What is wrong, where, and what to do, in one line.
-    public var description: String {
+    public var description: String { "\(problem). \(advice)" }
+
+    /// What is wrong, and where. Use it instead of `description` once the log has been repaired, when the advice no longer applies.
+    public var problem: String {
         switch self {
         case .damaged(let position, let part):
-            "\(segmentFileName(position.segment)) is damaged at offset \(position.offset): "
-                + "\(part.description). It holds data that was acknowledged as durable. "
-                + Self.replace
+            "\(segmentFileName(position.segment)) is damaged at offset \(position.offset): \(part.description)"
         case .missingSegment(let segment):
-            "\(segmentFileName(segment)) is missing although the log needs it. Put the file "
-                + "back if it was moved away. " + Self.replace
+            "\(segmentFileName(segment)) is missing although the log needs it"
         case .foreignSegment(let segment, let reason):
-            "\(segmentFileName(segment)) does not belong here: \(reason.text). Put the right file "
-                + "back and move this one away. " + Self.replace
+            "\(segmentFileName(segment)) does not belong here: \(reason.text)"
         case .unknownVersion(let segment, let version):
-            "\(segmentFileName(segment)) has format version \(version); this build reads version "
-                + "\(SegmentHeader.version). Start the version of the server that wrote it."
+            "\(segmentFileName(segment)) has format version \(version); this build reads version \(SegmentHeader.version)"
         case .unreadable(let position, let errno):
-            "\(segmentFileName(position.segment)) cannot be read at offset \(position.offset) "
-                + "(errno \(errno)). Check the disk and the file's permissions."
+            "\(segmentFileName(position.segment)) cannot be read at offset \(position.offset) (errno \(errno))"
+        }
+    }
+
+    private var advice: String {
+        switch self {
+        case .damaged: "It holds data that was acknowledged as durable. " + Self.replace
+        case .missingSegment: "Put the file back if it was moved away. " + Self.replace
+        case .foreignSegment:
+            "Move this file away, and put back any file that it has replaced. " + Self.replace
+        case .unknownVersion: "Start the version of the server that wrote it."
+        case .unreadable: "Check the disk and the file's permissions."
         }
     }
 

@@ -97,6 +97,13 @@ public enum WALRecovery {
         var replay = LogReplay(chain, tailBytesMax: parameters.tailBytesMax)
         try replay.run(chain, source)
         let tail = try replay.judge(chain, source, parameters.snapshots)
+        // R7. The copy of a repair is ahead of the log until the next run has adopted it.
+        if let copy = copies.newest, !copy.cutsDamage,
+            copy.checkpoint.nodeRecords.startNumber > replay.state.nodeRecords.startNumber
+        {
+            throw .foreignSegment(
+                newest.segment, reason: "the node has repaired its log without this file")
+        }
         let trims = try replay.trims(source)
         var log = RecoveredLog(
             replay, newest, copies.newest?.sequence ?? 0, parameters, segments: source.segments)

@@ -8,6 +8,10 @@ extension WALWriter {
     /// membership.
     public mutating func requireSync() { pendingMustSync = true }
 
+    /// The class of the only node record that recovery looks into (R7). Its bytes 2..<10 are the number of the node's latest
+    /// start, little-endian, which never decreases.
+    public static let startClass: UInt32 = 2
+
     /// Adds an opaque record of the node, such as its identity or a boot. Recovery returns them in
     /// order.
     ///

@@ -82,12 +82,18 @@ extension NodeHost {
         var places = try NodePlaces(configuration, on: loop)
         var random = SystemRandomNumberGenerator()
         let recovered = try recover(places.directory, configuration, salt: random.next(), sink)
-        let lacksJoin = configuration.foundsAlone && Engine.hasPeers(in: recovered.nodeRecords)
+        let hasPeers = Engine.hasPeers(in: recovered.nodeRecords)
+        let lacksJoin = configuration.foundsAlone && hasPeers
         if lacksJoin {
             configuration.join = true
             try places.listenForPeers(configuration, on: loop)
         }
         let snapshots = try listSnapshots(places.directory, configuration, log)
+        if let problem = places.directory.missingFiles(
+            isLogEmpty: recovered.isEmpty, hasSnapshots: !snapshots.isEmpty, hasPeers: hasPeers)
+        {
+            throw NodeStartError(problem, in: configuration.dir)
+        }
         let store = try StoreDirectory(in: places.directory, configuration)
         if store != nil {
             log.notice("store-opened engine=\(configuration.storage.engine.rawValue)")
@@ -240,7 +246,7 @@ extension NodeHost {
             log.notice(
                 "log-tail-dropped bytes=\(torn.bytes) reason=\"not synced at the last stop\"")
         }
-        guard let damage = recovered.damage else { return }
+        guard let damage = recovered.damage?.problem else { return }
         guard let repair = recovered.repair else {
             log.warning(
                 "log-damaged effect=\"none, snapshots hold all of it\" reason=\"\(damage)\"")

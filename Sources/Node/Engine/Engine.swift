@@ -335,6 +335,11 @@ public struct Engine: ~Copyable {
         return history.admitted?.count ?? 0
     }
 
+    /// Whether a node's own records say that its log was truncated, and that some group has not yet restored the lost entries.
+    public static func isUnderRepair(in records: [[UInt8]]) -> Bool {
+        (try? NodeHistory(records))?.distrusted.isEmpty == false
+    }
+
     /// Whether a node's own records hold a cluster map with other nodes, including those that are leaving.
     public static func hasPeers(in records: [[UInt8]]) -> Bool {
         guard let bytes = (try? NodeHistory(records))?.map,

@@ -67,6 +67,54 @@ import WAL
         #expect(log.groups[0].term == life.term && log.groups[0].vote == life.vote)
     }
 
+    @Test(arguments: 2...5)
+    func `a lost segment that is put back after a repair is refused`(segment: UInt64) throws {
+        let life = try ManySegments(leavingGap: false)
+        let disk = life.killed()
+        disk.remove(segment)
+        try run(disk, writesCopy: true, record: Self.laterStart)
+        try putBack(segment, of: life, on: disk)
+        expectRefusal(of: segment, disk, life)
+        // The message's advice.
+        disk.remove(segment)
+        let log = try WALRecovery.open(disk, life.parameters, mayRepair: true, snapshots: { [] })
+        #expect(log.wasCut == true)
+        #expect(log.groups[0].term == life.term && log.groups[0].vote == life.vote)
+    }
+
+    @Test(arguments: [false, true])
+    func `lost segments are refused once the log has begun anew`(replacesNew: Bool) throws {
+        let life = try ManySegments(leavingGap: true)
+        let disk = life.killed()
+        for segment in disk.segments { disk.remove(segment) }
+        try run(disk, writesCopy: true, record: Self.laterStart)
+        if replacesNew { for segment in disk.segments { disk.remove(segment) } }
+        for segment: UInt64 in [4, 5, 6] { try putBack(segment, of: life, on: disk) }
+        expectRefusal(of: 6, disk, life)
+    }
+
+    /// A record of `WALWriter.startClass` with the number 1.
+    private static let laterStart: [UInt8] = [0, 0, 1, 0, 0, 0, 0, 0, 0, 0]
+
+    private func expectRefusal(of segment: UInt64, _ disk: VirtualDisk, _ life: ManySegments) {
+        let refusal = WALError.foreignSegment(
+            segment, reason: "the node has repaired its log without this file")
+        #expect(throws: refusal) {
+            _ = try WALRecovery.open(disk, life.parameters, mayRepair: true, snapshots: { [] })
+        }
+        #expect(WALCheck.check(disk).refusal == refusal)
+    }
+
+    private func putBack(_ segment: UInt64, of life: ManySegments, on disk: VirtualDisk) throws {
+        let size = life.disk.size(of: segment)
+        if disk.segments.contains(segment) { disk.remove(segment) }
+        disk.create(segment, bytes: size)
+        disk.write(
+            segment, offset: 0, bytes: try #require(life.disk.read(segment, offset: 0, count: size))
+        )
+        disk.syncAll()
+    }
+
     /// Interrupts the repair of `damage` after each of its steps.
     private func expectCut(
         of life: ManySegments, _ damage: (VirtualDisk) -> Void, healing: (VirtualDisk) -> Void
@@ -114,14 +162,14 @@ import WAL
     }
 
     /// The first batch of a run.
-    private func run(_ disk: VirtualDisk, writesCopy: Bool) throws {
+    private func run(_ disk: VirtualDisk, writesCopy: Bool, record: [UInt8] = [9]) throws {
         var log = try WALRecovery.open(
             disk, WALParameters.small(99), mayRepair: true, snapshots: { [] })
         // Every start before this batch cuts the log off again.
         if let repair = log.repair { disk.carryOut(repair) }
         let executor = LogExecutor(disk: disk, lastBatch: log.lastBatch, keepsCopies: writesCopy)
         var writer = log.takeWriter()
-        writer.identity([9].span, replacing: 2)
+        writer.identity(record.span, replacing: WALWriter.startClass)
         executor.submit(writer.seal()!)
         writer.durable(upTo: executor.drain())
     }

@@ -145,6 +145,24 @@ public enum LogStartError: Error, Equatable, Sendable, CustomStringConvertible {
 }
 
 extension DataDirectory {
+    /// Why a node must not start although its log can be read: files beside the log were removed, or the whole log was. Nil if it may.
+    public func missingFiles(isLogEmpty: Bool, hasSnapshots: Bool, hasPeers: Bool) -> String? {
+        let advice = "if they were moved away. Otherwise empty the directory"
+        // The node might found a new cluster, without the data or the passwords.
+        if isLogEmpty, hasSnapshots {
+            return "the directory has snapshots but no log. Put the wal-* files back \(advice): "
+                + "a node with peers then gets the data from them, and a node alone needs a backup"
+        }
+        // Only these files reveal that an intact log is from before a repair.
+        let hasCopy = (0..<WALStateCopy.slots).contains {
+            access(path(of: WALStateCopy.fileName($0)), F_OK) == 0
+        }
+        guard hasPeers, !hasCopy else { return nil }
+        return
+            "the files wal-state-* are missing, so the node cannot tell whether its log is complete. "
+            + "Put them back \(advice), or run 'skein recover' if a majority of the nodes is affected"
+    }
+
     /// Syncs and recovers the log of this directory. Then removes files that are no longer needed,
     /// and truncates finished segments to what is used.
     ///
@@ -196,9 +214,13 @@ extension DataDirectory {
         try remove(WALMark.fileName)
         try remove(WALMark.writtenFileName)
         try sync()
+        // The files of an earlier repair may be the last copy of their entries.
+        let earlier = try names().filter { $0.hasPrefix(Self.setAsidePrefix + "wal-") }
+        let newest = earlier.map { $0.split(separator: ".").last.flatMap { UInt32($0) } ?? 1 }.max()
+        let suffix = newest.map { ".\(Int($0) + 1)" } ?? ""
         for segment in repair.setAside {
             let name = segmentFileName(segment)
-            let (from, to) = (path(of: name), path(of: Self.setAsidePrefix + name))
+            let (from, to) = (path(of: name), path(of: Self.setAsidePrefix + name + suffix))
             guard rename(from, to) == 0 else { throw currentError("rename", from) }
             try sync()
         }

@@ -53,7 +53,7 @@ public enum NodeRecord: Equatable, Sendable {
     private var replacing: UInt32 {
         switch self {
         case .identity: 1
-        case .boot, .stopped: 2
+        case .boot, .stopped: WALWriter.startClass
         case .promised: 16
         case .bootstrap: 3
         case .bound: 4

@@ -1,5 +1,6 @@
 import Administration
 public import DataFiles
+internal import Engine
 internal import Raft
 internal import Recovery
 internal import Snapshot
@@ -27,7 +28,11 @@ public struct DirectoryCheck {
                 "the log was truncated after batch \(report.lastBatch): at its next start, the node fetches the lost entries from its peers"
             )
         } else if let refusal = report.refusal {
-            problems.append("the log: \(refusal); a node cannot start with this log")
+            problems.append("the log: \(refusal)")
+        } else if Engine.isUnderRepair(in: report.nodeRecords) {
+            lines.append(
+                "the log was truncated at an earlier start, and the node's peers have not yet restored the lost entries"
+            )
         }
     }
 
@@ -71,6 +76,12 @@ public struct DirectoryCheck {
     ) throws {
         let examined = try directory.examineSnapshots()
         lines.append("snapshots: \(examined.count)")
+        if let problem = directory.missingFiles(
+            isLogEmpty: report.lastBatch == 0 && report.refusal == nil && !report.isCut,
+            hasSnapshots: !examined.isEmpty, hasPeers: Engine.hasPeers(in: report.nodeRecords))
+        {
+            problems.append(problem)
+        }
         var usable: [UInt32: UInt64] = [:]
         for (id, found) in examined {
             switch found {
