@@ -429,6 +429,7 @@ extension Simulation {
         watchRepair(process, of: node.number, readings)
         watchVersions(process, of: node.number)
         let held = readings.map(\.group)
+        if held != process.groups { node.everHeld.formUnion(held) }
         for group in held == process.groups ? [] : process.groups where !held.contains(group) {
             counts.add(isMerged(group) ? .parentDropped : .replicaDropped)
             checker.dropped(node: node.number, life: node.life, group: group)

@@ -107,7 +107,8 @@ extension Simulation {
             return
         }
         counts.add(.logCut)
-        for group in process.groupsUnderRepair {
+        // The node also marks the groups in which it has never acknowledged anything.
+        for group in process.groupsUnderRepair where node.everHeld.contains(group) {
             node.damage?.cut[group] = checker.committed[group] ?? 0
         }
     }
@@ -129,7 +130,10 @@ extension Simulation {
             nodes[number].damage?.cut[group] = nil
             let wanted = cut[group] ?? 0
             let reached = reading?.lastIndex ?? 0
-            guard reached < wanted, map?.isDropped(group) != true else { continue }
+            let hasMovedAway =
+                reading == nil
+                && map?.placement(of: group)?.names(UInt16(nodes[number].raftID)) == false
+            guard reached < wanted, map?.isDropped(group) != true, !hasMovedAway else { continue }
             fail(
                 "repair",
                 "node \(number) trusts its log of group \(group) up to \(reached), but \(wanted) was committed when it was cut"

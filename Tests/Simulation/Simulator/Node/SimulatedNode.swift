@@ -38,6 +38,8 @@ final class SimulatedNode {
     var damage: NodeDamage?
     /// Groups of which it has dropped a replica, or the parent whose log was its only copy.
     var dropped: Set<UInt32> = []
+    /// The groups of which any of its processes has had a replica.
+    var everHeld: Set<UInt32> = []
     /// The number of processes started on this machine so far.
     var life = 0
     /// Why a process did not start, or ended at once.
