@@ -42,6 +42,14 @@ extension RaftCore {
         configuration.mayLoseEntries && index <= append.commit
     }
 
+    /// Whether a read index may belong to a history that this replica has yet to adopt, so that it must not be used.
+    ///
+    /// A leader's read index is an entry of the leader's term. If only older entries are committed here, and they reach that index,
+    /// then the index is from an earlier leader, or entries were lost.
+    public func isDoubtful(readIndex index: LogIndex) -> Bool {
+        configuration.mayLoseEntries && index <= commit && (log.term(at: commit) ?? term) < term
+    }
+
     /// The leader's history has diverged from this replica's.
     mutating func noteOvertaken(effects: inout RaftEffects) {
         guard !isOvertaken else { return }

@@ -67,6 +67,15 @@ extension Scenario {
                 )
                 return options
             }, play: lagBesideWitness),
+        Scenario(
+            "reader-of-lost-history",
+            "the voters lose unsynced entries; a read replica that still has them serves no read from them",
+            options: {
+                var options = withReaders()
+                (options.disk.mode, options.disk.survival) = (.no, 0)
+                options.network.regionLink = RegionLink(roundTrip: .milliseconds(1))
+                return options
+            }, play: readLostHistory),
     ]
 
     private static let reader = 4
@@ -118,6 +127,41 @@ extension Scenario {
     {
         let reply = try stage.call(4, to: node, ClientCommand(["CONFIG", "SET"] + words))
         try stage.expect(!reply.isError, "CONFIG SET \(words): \(reply.summary)")
+    }
+
+    /// The replica has applied more entries than the new history has, so any read index looks as if it had been applied.
+    ///
+    /// It takes several attempts, because the new leader's first append usually proves the loss at once.
+    private static func readLostHistory(_ stage: Stage) throws(ScenarioError) {
+        let simulation = stage.simulation
+        for round in 1...100 {
+            let old = try awaitReaders(stage)
+            for value in 1...20 { try stage.set(value, at: old) }
+            try stage.wait("the replica to apply them") {
+                stage.reading(reader)?.applied == stage.reading(old)?.commit
+            }
+            let term = stage.reading(reader)?.term ?? 0
+            for voter in 1...3 { stage.kill(voter, powerCut: true) }
+            for voter in 1...3 { stage.start(voter) }
+            try stage.wait("the replica to follow a new leader", within: .seconds(20)) {
+                stage.reading(reader)?.term ?? 0 > term
+            }
+            for voter in 1...3 {
+                simulation.network.stash(.kinds([.raft]), from: voter, to: reader)
+            }
+            let next = try stage.waitForLeader()
+            try stage.set(100 + round, at: next)
+            try stage.connect(2, to: reader)
+            stage.send(2, ClientCommand("READONLY"), ClientCommand("GET", "r"))
+            stage.pass(.milliseconds(100))
+            let isLost = stage.reading(next)?.lastIndex ?? 0 < stage.reading(reader)?.applied ?? 0
+            for voter in 1...3 { simulation.network.dropStash(from: voter, to: reader) }
+            let replies = try stage.awaitReplies(2)
+            try stage.expect(
+                replies.last?.number == Int64(100 + round), "GET: \(replies.map(\.summary))")
+            if isLost { return stage.met("reads on a replica with a lost history") }
+        }
+        try stage.require(false, "the replica always noticed the loss at once")
     }
 
     private static func countReaders(_ stage: Stage) throws(ScenarioError) {

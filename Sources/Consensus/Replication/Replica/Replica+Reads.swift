@@ -192,7 +192,7 @@ extension Replica {
     /// what was committed after the request. False if there was no such request.
     public mutating func receive(_ reply: ReadIndexReplyFrame) -> Bool {
         guard reply.number <= reader.readIndex.asked else { return false }
-        if !isLeader { reader.receive(reply) }
+        if !isLeader, !core.isDoubtful(readIndex: reply.index) { reader.receive(reply) }
         return true
     }
 }
