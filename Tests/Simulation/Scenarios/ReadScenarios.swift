@@ -204,10 +204,13 @@ extension Scenario {
         try stage.call(1, ClientCommand("SET", "z", "1"))
         // A new leader has no lease until its next heartbeats are answered.
         stage.pass(.milliseconds(200))
+        // The request may arrive in pieces.
+        let request = "*2\r\n$3\r\nGET\r\n$1\r\nz\r\n"
+        let total = (simulation.nodes[old].process?.clientBytes ?? 0) + request.utf8.count
         stage.send(1, ClientCommand("GET", "z"))
         try stage.wait("the GET to reach the leader's turn") {
             guard let process = simulation.nodes[old].process else { return false }
-            return process.isTurning && process.tookClientBytes
+            return process.isTurning && process.clientBytes >= total
         }
         stage.freeze(old)
         let new = try stage.waitForLeader(except: old)

@@ -287,6 +287,9 @@ public final class Simulation {
             complainAboutLiveness("nodes still join or leave: \(operations)")
             return
         }
+        // A node that was to be removed may have rejoined, in the place of its lost directory.
+        let views = presentNodes.compactMap { nodes[$0].process?.memberIDs }
+        absent = absent.filter { node in !views.allSatisfy { $0.contains(nodes[node].raftID) } }
         guard finishUpgrade() else { return }
         enter(.draining)
         // Clients retry the calls that were refused for lack of memory, so lift the limit.

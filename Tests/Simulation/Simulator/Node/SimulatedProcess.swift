@@ -60,8 +60,8 @@ final class SimulatedProcess {
     private(set) var isEnding = false
     /// It has been connected to a peer of another version.
     var hasMetOtherVersion = false
-    /// Whether the current turn handled bytes from a client.
-    var tookClientBytes = false
+    /// The number of bytes that it has received from clients.
+    var clientBytes = 0
     /// The groups of which it had a replica after the last turn.
     var groups: [UInt32] = []
     /// Its `mapEpochs` after the last turn.
@@ -170,7 +170,6 @@ final class SimulatedProcess {
         invariant(!isTurning, "a turn within a turn")
         isTurning = true
         liveness.stampLoop(now: now.boot)
-        tookClientBytes = false
         while let inbound = inbox.popFirst() { take(inbound, now: now) }
         if engine.hasMoreWork || engine.nextDeadline <= now.boot { engine.tick(now: now) }
     }
@@ -194,7 +193,7 @@ final class SimulatedProcess {
             open(connection, client: client, now: now)
         case .sessionBytes(let connection, let bytes):
             guard let session = sessions[connection] else { return }
-            tookClientBytes = true
+            clientBytes += bytes.count
             engine.receive(bytes.span, from: session, now: now)
         case .sessionClosed(let connection):
             guard let session = sessions.removeValue(forKey: connection) else { return }

@@ -81,7 +81,12 @@ extension Simulation {
         }
         guard foundSoFar.isEmpty else { return false }
         guard hasRisen else {
-            complainAboutLiveness("all nodes are upgraded, and the cluster's version does not rise")
+            let versions = presentNodes.map {
+                "n\($0) speaks \(nodes[$0].version) and its peers \(nodes[$0].process?.peerVersions ?? [])"
+            }
+            complainAboutLiveness(
+                "all nodes are upgraded, and the cluster's version does not rise: \(versions.joined(separator: ", "))"
+            )
             return false
         }
         return true
