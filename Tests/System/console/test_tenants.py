@@ -19,7 +19,8 @@ def test_keys(site):
     client.many([("SKEIN.ETCD", "GRANT", "k8s", lease, 600), *[put("k8s", name) for name in pods], put("k8s", "/secrets/a", MARKUP),
                  put("k8s", "/secrets/ab"), put("k8s", b"\xff\xfe", b"k8s\0\xff", lease), put("patroni", "leader")])
     browser.click("etcd", "nav a")
-    browser.lists(["k8s", "1", "134", "133", "1", "0"], ".tenants tr:first-child td:nth-child(-n+6)")
+    # The tenant moves to a group of its own after a second.
+    browser.lists(["k8s", "2", "134", "133", "1", "0"], ".tenants tr:first-child td:nth-child(-n+6)")
     browser.lists(pods[:100], NAMES)
     browser.click("Next")
     browser.lists([*pods[100:], "/secrets/a", "/secrets/ab", r"\xff\xfe"], NAMES)

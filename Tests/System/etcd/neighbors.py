@@ -132,6 +132,7 @@ class RedisClients:
                 time.sleep(0.1)
         with self.on_each_node(fill):
             yield
+            wait(lambda: "writes refused for memory" in self.counts, "the memory is full", 120)
         wait(lambda: self.admin("FLUSHALL") == b"+OK", "the keys are flushed", 60)
         self.count("flushes")
         if self.seconds:
