@@ -83,7 +83,9 @@ import WAL
     }
 
     @Test(arguments: [false, true])
-    func `lost segments are refused once the log has begun anew`(replacesNew: Bool) throws {
+    func `lost segments are refused once the log has restarted at segment 1`(replacesNew: Bool)
+        throws
+    {
         let life = try ManySegments(leavingGap: true)
         let disk = life.killed()
         for segment in disk.segments { disk.remove(segment) }

@@ -189,7 +189,7 @@ extension Replica {
     }
 
     /// Takes the leader's reply. One that is late, or that was requested under another leader, is just as valid: it says
-    /// what was committed after the request. False if there was no such request.
+    /// what was committed after the request. The exception is `RaftCore.isDoubtful`. False if there was no such request.
     public mutating func receive(_ reply: ReadIndexReplyFrame) -> Bool {
         guard reply.number <= reader.readIndex.asked else { return false }
         if !isLeader, !core.isDoubtful(readIndex: reply.index) { reader.receive(reply) }
