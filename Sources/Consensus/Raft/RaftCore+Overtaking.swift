@@ -42,6 +42,14 @@ extension RaftCore {
         configuration.mayLoseEntries && index <= append.commit
     }
 
+    /// Whether this replica may ask the leader of `leaderTerm` for a read index.
+    ///
+    /// If entries can be lost, it must have reached that term first. Otherwise `isDoubtful` would accept the reply, and a late
+    /// append of the previous leader could still commit entries of the lost history here.
+    public func mayAskForReadIndex(leaderTerm: Term) -> Bool {
+        !configuration.mayLoseEntries || leaderTerm <= term
+    }
+
     /// Whether a read index may belong to a history that this replica has yet to adopt, so that it must not be used.
     ///
     /// A leader's read index is an entry of the leader's term. If only older entries are committed here, and they reach that index,

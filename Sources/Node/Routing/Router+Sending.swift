@@ -279,7 +279,8 @@ extension Router {
     ) {
         guard intake.replicas[group].reader.needsReadIndex(now: context.now.boot),
             let target = routes[group].target,
-            target.node != context.id, peers.isLinked(target.node)
+            target.node != context.id, peers.isLinked(target.node),
+            intake.replicas[group].core.mayAskForReadIndex(leaderTerm: target.term)
         else { return }
         let (number, wantsTime) = intake.requestReadIndex(in: group, now: context.now.boot)
         let request = ReadIndexFrame(

@@ -70,12 +70,13 @@ extension Scenario {
         Scenario(
             "reader-of-lost-history",
             "the voters lose unsynced entries; a read replica that still has them serves no read from them",
-            options: {
-                var options = withReaders()
-                (options.disk.mode, options.disk.survival) = (.no, 0)
-                options.network.regionLink = RegionLink(roundTrip: .milliseconds(1))
-                return options
-            }, play: readLostHistory),
+            options: withForgetfulVoters,
+            play: { stage throws(ScenarioError) in try readLostHistory(stage, knowsTerm: true) }),
+        Scenario(
+            "reader-of-lost-history-in-old-term",
+            "as reader-of-lost-history, but the replica knows the new leader only from its announcement",
+            options: withForgetfulVoters,
+            play: { stage throws(ScenarioError) in try readLostHistory(stage, knowsTerm: false) }),
     ]
 
     private static let reader = 4
@@ -129,10 +130,17 @@ extension Scenario {
         try stage.expect(!reply.isError, "CONFIG SET \(words): \(reply.summary)")
     }
 
+    private static func withForgetfulVoters() -> SwarmOptions {
+        var options = withReaders()
+        (options.disk.mode, options.disk.survival) = (.no, 0)
+        options.network.regionLink = RegionLink(roundTrip: .milliseconds(1))
+        return options
+    }
+
     /// The replica has applied more entries than the new history has, so any read index looks as if it had been applied.
     ///
     /// It takes several attempts, because the new leader's first append usually proves the loss at once.
-    private static func readLostHistory(_ stage: Stage) throws(ScenarioError) {
+    private static func readLostHistory(_ stage: Stage, knowsTerm: Bool) throws(ScenarioError) {
         let simulation = stage.simulation
         for round in 1...100 {
             let old = try awaitReaders(stage)
@@ -144,7 +152,7 @@ extension Scenario {
             for voter in 1...3 { stage.kill(voter, powerCut: true) }
             for voter in 1...3 { stage.start(voter) }
             try stage.wait("the replica to follow a new leader", within: .seconds(20)) {
-                stage.reading(reader)?.term ?? 0 > term
+                !knowsTerm || stage.reading(reader)?.term ?? 0 > term
             }
             for voter in 1...3 {
                 simulation.network.stash(.kinds([.raft]), from: voter, to: reader)
