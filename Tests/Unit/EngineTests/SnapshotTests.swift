@@ -212,7 +212,13 @@ import Testing
         #expect(cluster.run { (cluster.replica(lost)?.firstIndex ?? 0) > 100 })
         cluster.stop(lost)
         cluster.nodes[lost].snapshots.damage(cluster.nodes[lost].snapshots.ids)
+        let peers = cluster.nodes.filter { $0.index != lost }
+        for peer in peers { peer.isSnapshotThreadStalled = true }
         try cluster.start(lost)
+        cluster.run(milliseconds: 1000)
+        let health = cluster.ask("SKEIN.HEALTH WITHREASONS\r\n", try cluster.open(lost))
+        #expect(cluster.replica(lost)?.lacksState == true && health.contains("groups-degraded"))
+        for peer in peers { peer.isSnapshotThreadStalled = false }
         #expect(cluster.run(seconds: 60) { cluster.isConverged() && cluster.isServing() })
         #expect(cluster.nodes[lost].lines.contains { $0.hasPrefix("state-lost") })
         try Self.read(cluster, lost, 0..<500)

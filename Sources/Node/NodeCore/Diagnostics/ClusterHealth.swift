@@ -28,7 +28,7 @@ public struct ClusterHealth {
         public internal(set) var state: GroupState
         /// Voters without heartbeats.
         public internal(set) var down: [NodeID]
-        /// Voters that are loading, or whose disk is slow or short of space.
+        /// Voters that are loading, or whose disk is slow or short of space. Also this node, while it recovers lost data from its peers.
         public let impaired: [NodeID]
         public let voters: [NodeID]
     }
@@ -50,6 +50,12 @@ public struct ClusterHealth {
         for group in [GroupID.system] + map.groups.map({ GroupID($0.id) }) {
             let voters = replicas.voters(of: group, in: map)
             let down = voters.filter { !reached.contains($0) }
+            let isRecovering =
+                replicas.contains(group)
+                && (replicas[group].lacksState || !replicas[group].core.isLogWhole)
+            let impairedVoters = voters.filter {
+                impaired.contains($0) || isRecovering && $0 == context.id
+            }
             let leader = replicas.leader(of: group, context)
             let reachesLeader = leader.map(reached.contains) ?? false
             // A leader without a majority tells its followers that it steps down, but not the other nodes.
@@ -62,7 +68,7 @@ public struct ClusterHealth {
                 } else if !reachesLeader {
                     // Each split begins with a group that has no leader yet.
                     map.group(group.raw)?.parent == nil ? .noLeader : .degraded
-                } else if !down.isEmpty || voters.contains(where: impaired.contains)
+                } else if !down.isEmpty || !impairedVoters.isEmpty
                     || group != .system && voters.count < wanted
                 {
                     .degraded
@@ -70,8 +76,7 @@ public struct ClusterHealth {
                     .ok
                 }
             groups[group] = Group(
-                state: state, down: down, impaired: voters.filter(impaired.contains), voters: voters
-            )
+                state: state, down: down, impaired: impairedVoters, voters: voters)
         }
     }
 
