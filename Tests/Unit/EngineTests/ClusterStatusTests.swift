@@ -53,6 +53,19 @@ extension EngineCluster {
         return cluster
     }
 
+    /// Nodes that are all added to one zone never complete a copyset.
+    @Test(arguments: [false, true])
+    func `the advice on growth mentions zones only if there are several`(hasZones: Bool) throws {
+        let cluster = try EngineCluster.formed {
+            $0.replicationFactor = 3
+            if hasZones { $0.zone = $0.nodeName }
+        }
+        cluster.run(milliseconds: 1000)
+        let advice = try status(cluster).growth
+        #expect(advice.contains("write throughput grows with 3 more nodes."))
+        #expect(advice.hasSuffix("Add nodes to the zones that have fewest.") == hasZones)
+    }
+
     @Test func `two dead nodes of five take exactly the groups that both hold`() throws {
         let (cluster, holders) = try EngineCluster.spread(groups: 8)
         #expect(try status(cluster).isSafeToStopNode)
