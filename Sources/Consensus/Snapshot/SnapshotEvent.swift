@@ -26,7 +26,8 @@ public enum SnapshotEvent: Sendable {
     /// The system refused to read a durable snapshot (a disk error, no such file, or no descriptors
     /// or memory left). That says nothing about its bytes, which another process may find intact,
     /// so do not remove the file for this. `isLoad`: the loading has ended, and what was loaded
-    /// must be discarded. Otherwise it was a read for a follower, and an empty `read` follows.
+    /// must be discarded. Otherwise it was a read for a follower, and an empty `read` follows,
+    /// or the host has noticed that the file is gone.
     case unreadable(SnapshotID, String, isLoad: Bool)
     /// A piece of the file. Nil, with `fileBytes` 0, if the file is gone, unreadable or damaged, or
     /// if `offset` lies after its end.

@@ -129,6 +129,9 @@ public struct WALStateCopies: Equatable, Sendable {
     /// Whether these copies could be used to repair a damaged log.
     public var areTrusted: Bool { trusted != nil }
 
+    /// Whether at least one of the copies can be read.
+    public var isAnyWhole: Bool { newest != nil }
+
     /// Whether a repair has begun whose contents are not in the log yet: until the first batch
     /// of the next run is durable, the newest copy alone knows the node's votes.
     public var holdUnloggedVotes: Bool { newest?.cutsDamage ?? false }

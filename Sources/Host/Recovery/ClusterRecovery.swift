@@ -20,7 +20,7 @@ public enum ClusterRecoveryError: Error, Equatable, CustomStringConvertible, Sen
         switch self {
         case .unbound: "the directory belongs to no cluster: there is nothing to recover"
         case .alone(let name):
-            "nothing to do: the cluster of this directory consists of \(name) alone. Start it, or if it is a copy, give it its own identity with another --node-name"
+            "nothing to do: the cluster of this directory consists of \(name) alone. Start it, or if it is a copy, give it its own identity with another --node-name. If it does not start, 'skein check' shows what is missing"
         case .unusable(let what): what
         }
     }

@@ -70,6 +70,7 @@ public final class NodeHost {
     /// An absolute path; empty if the configuration came from elsewhere.
     let configurationFile: String
     private var secondsWithoutReserve = 0
+    private var hasToldDeletion = false
     private(set) var exitReason: ExitReason?
     private var shutdownTimer: Timer?
 
@@ -355,6 +356,12 @@ public final class NodeHost {
         }
         facts.syncTimes = logLink.syncTimes
         facts.isLogDeleted = logLink.isFileDeleted
+        if facts.isLogDeleted, !exchange(&hasToldDeletion, with: true) {
+            say(
+                .warning,
+                "files-deleted effect=\"a restart would lose this node's data: take a backup, then replace the node\""
+            )
+        }
         facts.auditLinesLost = auditLog?.lostLines ?? 0
         facts.relayedPeers = engine.peerAddresses.filter { links.relayedPeers.contains($0.node) }
             .map(\.name)

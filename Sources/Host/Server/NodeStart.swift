@@ -89,11 +89,8 @@ extension NodeHost {
             try places.listenForPeers(configuration, on: loop)
         }
         let snapshots = try listSnapshots(places.directory, configuration, log)
-        if let problem = places.directory.missingFiles(
-            isLogEmpty: recovered.isEmpty, hasSnapshots: !snapshots.isEmpty, hasPeers: hasPeers)
-        {
-            throw NodeStartError(problem, in: configuration.dir)
-        }
+        try requireFiles(
+            in: places.directory, configuration, isLogEmpty: recovered.isEmpty, hasPeers: hasPeers)
         let store = try StoreDirectory(in: places.directory, configuration)
         if store != nil {
             log.notice("store-opened engine=\(configuration.storage.engine.rawValue)")
@@ -170,6 +167,18 @@ extension NodeHost {
             join-not-recorded reason="\(problem)" effect="if this node loses its data directory, it founds a second \
             cluster: start it with 'join yes'"
             """)
+    }
+
+    /// Throws if `DataDirectory.missingFiles` finds a problem.
+    private static func requireFiles(
+        in directory: DataDirectory, _ configuration: Configuration, isLogEmpty: Bool,
+        hasPeers: Bool
+    ) throws(NodeStartError) {
+        let problem: String?
+        do throws(FileError) {
+            problem = try directory.missingFiles(isLogEmpty: isLogEmpty, hasPeers: hasPeers)
+        } catch { problem = "\(error)" }
+        if let problem { throw NodeStartError(problem, in: configuration.dir) }
     }
 
     /// The usable snapshots. Damaged ones are logged and left for 'skein check'.

@@ -21,7 +21,9 @@ extension ClusterStatus {
         if !refusals.isEmpty {
             parts.insert("writes refused (\(refusals.joined(separator: ", ")))", at: 0)
         }
-        let impaired = nodes.count { $0.state.hasPrefix("disk-") }
+        let impaired = nodes.count {
+            $0.state.hasPrefix("disk-") || ["files-deleted", "snapshot-overdue"].contains($0.state)
+        }
         parts.append("\(nodes.count { $0.state == "up" } + impaired) of \(nodes.count) nodes up")
         if impaired > 0 { parts.append("\(impaired) with disk problems") }
         if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
@@ -182,7 +184,7 @@ extension ClusterStatus.Node {
         case "disk-stalled":
             "the disk of \(name) does not respond. Unless you repair it, its replicas move to other nodes after node-replace-after"
         case "files-deleted":
-            "the WAL of \(name) was deleted while the node was running, so a restart would lose its data. Run skein backup now, and then replace the node"
+            "the WAL of \(name) was deleted or moved while the node was running, so a restart would lose its data. Run skein backup now, and then replace the node"
         case "snapshot-overdue":
             "\(name) cannot write snapshots, so its WAL keeps growing. Look for snapshot-failed in its log"
         case "up" where !peers.isEmpty:

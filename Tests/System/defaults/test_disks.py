@@ -9,6 +9,8 @@ import signal
 import subprocess
 import time
 
+import pytest
+
 from ..harness import TOOL, repeating, run, wait
 from ..harness.cluster import Cluster
 from ..harness.loading import load, random_values
@@ -43,13 +45,18 @@ def test_elections_while_all_disks_are_slow(site):
     wait(lambda: all(call(cluster.port, "SET", key, 1) == b"+OK" for key in "abcd"), "every group serves", 45)
 
 
-def test_deleted_log(site):
+@pytest.mark.parametrize("pattern, is_moved", [("wal-*", False), ("wal-*.log", True), ("wal-state-*", False)])
+def test_deleted_log(site, pattern, is_moved):
     cluster = Cluster(site)
     node = cluster.nodes[1]
-    for file in pathlib.Path(node.dir).glob("wal-*"):
-        file.unlink()
+    for file in list(pathlib.Path(node.dir).glob(pattern)):
+        if is_moved:
+            file.rename(node.dir + "." + file.name)
+        else:
+            file.unlink()
     wait(lambda: row(cluster, node)["state"] == "files-deleted", "the status warns", 15)
     assert not status(cluster)["safe_to_stop_a_node"] and call(node.port, "SKEIN.HEALTH") == b"$degraded"
+    assert "files-deleted" in node.log() and "3 of 3 nodes up" in run(TOOL, "status", "-p", node.port, code=None)
 
 
 def fill_disk_beside_idle_node(site):

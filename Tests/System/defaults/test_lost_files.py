@@ -94,13 +94,46 @@ def test_segment_lost_on_all_nodes(site):
     assert site.client(node.start().ready().port)("DBSIZE") == KEYS
 
 
-@pytest.mark.parametrize("count, pattern, message", [(1, "wal-*", "snapshots but no log"), (3, "wal-state-*", "wal-state-* are missing")])
-def test_directory_with_missing_files_is_refused(site, count, pattern, message):
+@pytest.mark.parametrize("count", [1, 3])
+def test_snapshots_deleted_while_the_nodes_run(site, count):
+    members = site.cluster(count, "wal-max-size 16mb")
+    fill(site, members[0])
+
+    def snapshots(node):
+        return {os.path.basename(path).split("-")[0] for path in glob.glob(node.dir + "/*.snap")}
+
+    for node in members:
+        assert site.client(node.port)("SAVE") == "OK"
+    wait(lambda: not any(os.path.exists(os.path.join(node.dir, SECOND)) for node in members), "the logs are truncated")
+    for node in members:
+        for path in glob.glob(node.dir + "/*.snap"):
+            os.remove(path)
+    wait(lambda: all(snapshots(node) == {"g0", "g1"} for node in members), "the nodes have replaced the snapshots", 30)
+    assert all("has deleted or moved the file" in node.log() for node in members)
+    for node in members:
+        node.stop()
+    for node in members:
+        node.start()
+    assert [site.client(node.ready().port)("DBSIZE") for node in members] == [KEYS] * count
+
+
+@pytest.mark.parametrize(
+    "count, removed, truncated, message",
+    [
+        (1, "wal-*", None, "snapshots but no log"),
+        (1, "wal-*", "*.snap", "snapshots but no log"),
+        (3, "wal-state-*", None, "wal-state-* are missing"),
+        (3, None, "wal-state-*", "wal-state-* are missing or damaged"),
+    ],
+)
+def test_directory_with_missing_files_is_refused(site, count, removed, truncated, message):
     node = site.cluster(count)[0]
     assert site.client(node.port).many([["SET", "key", "1"], ["SAVE"]]) == ["OK"] * 2
     node.stop()
-    for path in glob.glob(os.path.join(node.dir, pattern)):
+    for path in glob.glob(os.path.join(node.dir, removed)) if removed else []:
         os.remove(path)
+    for path in glob.glob(os.path.join(node.dir, truncated)) if truncated else []:
+        os.truncate(path, 0)
     node.start()
     wait(lambda: node.process.poll() is not None, "the node has refused to start")
     assert message in node.log()

@@ -255,6 +255,31 @@ import Testing
         #expect(last == 20)
     }
 
+    @Test func `an interrupted repair sets all its files aside under one suffix`() throws {
+        let base = TemporaryDirectory()
+        let directory = try DataDirectory(path: base.path)
+        var log = try directory.recoverLog(parameters(1))
+        var writer = log.takeWriter()
+        let events = EventLog()
+        let thread = try LogThread(directory, options()) { events.append($0) }
+        // Without a copy of the votes, there would be no repair.
+        writer.hardState(group: GroupID(1), term: 1, vote: NodeID(1))
+        submit(600, to: thread, &writer, payloadBytes: 400, from: 1)
+        #expect(events.waitForSync(of: writer.lastBatch))
+        thread.stop()
+        try directory.remove(segmentFileName(2))
+        func repair() throws -> Set<String> {
+            _ = try directory.recoverLog(parameters(2), mayRepair: true)
+            return Set(try directory.names().filter { $0.hasPrefix("damaged-") })
+        }
+        let setAside = try repair()
+        try #require(setAside.count > 1)
+        // The newest file goes first, so this is what a crash before the last rename leaves.
+        let third = segmentFileName(3)
+        try #require(rename(base.path + "/damaged-" + third, base.path + "/" + third) == 0)
+        #expect(try repair() == setAside)
+    }
+
     @Test func `a file of another size is not reused`() throws {
         let base = TemporaryDirectory()
         let directory = try DataDirectory(path: base.path)

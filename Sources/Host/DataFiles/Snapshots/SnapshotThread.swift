@@ -38,13 +38,13 @@ public final class SnapshotThread: Sendable {
         _ directory: DataDirectory, reservedBytes: Int = 0, reserve: DiskReserve? = nil,
         report: @escaping @Sendable (SnapshotEvent) -> Void
     ) throws(UVError) {
-        let monitor = monitor
+        let (monitor, watch) = (monitor, SnapshotWatch(directory))
         thread = try JoinedThread(name: "skein-snapshot") {
             skein_yield_to_others(Self.nice)
             var files = SnapshotDirectory(
                 directory, reservedBytes: reservedBytes, reserve: reserve)
             files.removal = GradualRemoval(directory, kind: "snapshot")
-            Self.run(files, monitor, report)
+            Self.run(files, watch, monitor, report)
         }
     }
 
@@ -81,15 +81,18 @@ public final class SnapshotThread: Sendable {
     }
 
     private static func run(
-        _ directory: consuming SnapshotDirectory, _ monitor: Monitor<State>,
+        _ directory: consuming SnapshotDirectory, _ watch: SnapshotWatch, _ monitor: Monitor<State>,
         _ report: @Sendable (SnapshotEvent) -> Void
     ) {
+        var watch = watch
         let removal = directory.removal
         var executor = SnapshotExecutor(directory)
         var queued: [Queued] = []
         while true {
             removal?.step()
-            let goOn: Bool? = monitor.wait(deadline: removal?.dueAt) { state in
+            watch.check(report: report)
+            let deadline = min(removal?.dueAt ?? .max, watch.dueAt)
+            let goOn: Bool? = monitor.wait(deadline: deadline) { state in
                 if state.isStopping { return false }
                 if state.queue.isEmpty { return nil }
                 swap(&state.queue, &queued)
@@ -102,7 +105,10 @@ public final class SnapshotThread: Sendable {
                 if each.isRefused {
                     executor.refuse(each.command, report: report)
                 } else {
-                    executor.execute(each.command, report: report)
+                    executor.execute(each.command) {
+                        watch.note($0)
+                        report($0)
+                    }
                 }
                 let bytes = each.isRefused ? 0 : each.command.payloadBytes
                 let isStopping = monitor.withLock { state in

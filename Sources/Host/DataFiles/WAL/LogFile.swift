@@ -119,11 +119,8 @@ final class LogFile: Sendable {
         }
     }
 
-    /// Whether the file has lost its name. Writes and syncs still succeed then, but no start will find them.
-    var isDeleted: Bool {
-        var status = stat()
-        return fstat(descriptor, &status) == 0 && status.st_nlink == 0
-    }
+    /// Whether the file was deleted or moved away. Writes and syncs still succeed then, but no start will find them.
+    var isDeleted: Bool { hasLostName(descriptor, path) }
 
     /// Makes all earlier writes durable. Do not retry after an error: the kernel may have dropped
     /// the pages, and a second sync would succeed without writing them (Rebello et al., ATC 2020).
@@ -133,3 +130,12 @@ final class LogFile: Sendable {
         guard status == 0 else { throw currentError("sync", path) }
     }
 }
+
+/// Whether an open file was deleted, replaced, or moved away from `path`.
+func hasLostName(_ descriptor: Int32, _ path: String) -> Bool {
+    var status = stat()
+    return fstat(descriptor, &status) == 0 && status.st_nlink == 0 || isAbsent(path)
+}
+
+/// Whether there is certainly no file at `path`. False if the system cannot tell.
+func isAbsent(_ path: String) -> Bool { access(path, F_OK) != 0 && errno == ENOENT }

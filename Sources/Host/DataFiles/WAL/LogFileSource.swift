@@ -40,13 +40,19 @@ public final class LogFileSource: WALSource {
         writtenMark = try Self.readSynced(WALMark.writtenFileName, in: directory).flatMap {
             WALMark(decoding: $0.span)
         }
+        stateCopies = try Self.readStateCopies(in: directory)
+        try directory.sync()
+    }
+
+    fileprivate static func readStateCopies(in directory: DataDirectory) throws(FileError)
+        -> WALStateCopies
+    {
         var copies: [[UInt8]?] = []
         for slot in 0..<WALStateCopy.slots {
-            let file = try Self.readSynced(WALStateCopy.fileName(slot), in: directory)
+            let file = try readSynced(WALStateCopy.fileName(slot), in: directory)
             copies.append(file.map { directory.key?.opened($0) ?? $0 })
         }
-        stateCopies = WALStateCopies { copies[$0].map { ByteBuffer(copying: $0.span) } }
-        try directory.sync()
+        return WALStateCopies { copies[$0].map { ByteBuffer(copying: $0.span) } }
     }
 
     /// Reads and syncs a small file beside the log: recovery acts on its contents, so they must be
@@ -146,20 +152,17 @@ public enum LogStartError: Error, Equatable, Sendable, CustomStringConvertible {
 
 extension DataDirectory {
     /// Why a node must not start although its log can be read: files beside the log were removed, or the whole log was. Nil if it may.
-    public func missingFiles(isLogEmpty: Bool, hasSnapshots: Bool, hasPeers: Bool) -> String? {
+    public func missingFiles(isLogEmpty: Bool, hasPeers: Bool) throws(FileError) -> String? {
         let advice = "if they were moved away. Otherwise empty the directory"
         // The node might found a new cluster, without the data or the passwords.
-        if isLogEmpty, hasSnapshots {
+        if isLogEmpty, try names().contains(where: { SnapshotID(fileName: $0) != nil }) {
             return "the directory has snapshots but no log. Put the wal-* files back \(advice): "
                 + "a node with peers then gets the data from them, and a node alone needs a backup"
         }
         // Only these files reveal that an intact log is from before a repair.
-        let hasCopy = (0..<WALStateCopy.slots).contains {
-            access(path(of: WALStateCopy.fileName($0)), F_OK) == 0
-        }
-        guard hasPeers, !hasCopy else { return nil }
+        guard hasPeers, try !LogFileSource.readStateCopies(in: self).isAnyWhole else { return nil }
         return
-            "the files wal-state-* are missing, so the node cannot tell whether its log is complete. "
+            "the files wal-state-* are missing or damaged, so the node cannot tell whether its log is complete. "
             + "Put them back \(advice), or run 'skein recover' if a majority of the nodes is affected"
     }
 
@@ -210,23 +213,37 @@ extension DataDirectory {
 
     /// Each step is durable before the next begins, so that a crash between them loses nothing.
     public func carryOut(_ repair: WALRepair) throws(FileError) {
+        let isResumed = try LogFileSource.readStateCopies(in: self).holdUnloggedVotes
         try LogStateFiles.replace(repair.intent, in: self)
         try remove(WALMark.fileName)
         try remove(WALMark.writtenFileName)
         try sync()
-        // The files of an earlier repair may be the last copy of their entries.
-        let earlier = try names().filter { $0.hasPrefix(Self.setAsidePrefix + "wal-") }
-        let newest = earlier.map { $0.split(separator: ".").last.flatMap { UInt32($0) } ?? 1 }.max()
-        let suffix = newest.map { ".\(Int($0) + 1)" } ?? ""
+        let number = try number(of: repair, isResumed: isResumed)
         for segment in repair.setAside {
-            let name = segmentFileName(segment)
-            let (from, to) = (path(of: name), path(of: Self.setAsidePrefix + name + suffix))
+            let from = path(of: segmentFileName(segment))
+            let to = path(of: Self.setAsideName(segment, repair: number))
             guard rename(from, to) == 0 else { throw currentError("rename", from) }
             try sync()
         }
     }
 
     private static let setAsidePrefix = "damaged-"
+
+    private static func setAsideName(_ segment: UInt64, repair number: Int) -> String {
+        setAsidePrefix + segmentFileName(segment) + (number > 1 ? ".\(number)" : "")
+    }
+
+    /// Repairs are numbered from 1, because the files of an earlier one may be the last copy of their entries. An interrupted repair
+    /// keeps its number, so that an operator can tell which files belong together.
+    private func number(of repair: WALRepair, isResumed: Bool) throws(FileError) -> Int {
+        let earlier = try names().filter { $0.hasPrefix(Self.setAsidePrefix + "wal-") }
+        let numbers = earlier.map { $0.split(separator: ".").last.flatMap { UInt32($0) } ?? 1 }
+        guard let latest = numbers.max().map(Int.init) else { return 1 }
+        let isTaken = repair.setAside.contains {
+            earlier.contains(Self.setAsideName($0, repair: latest))
+        }
+        return isResumed && !isTaken ? latest : latest + 1
+    }
 
     /// Removes the files that repairs have set aside, once nobody needs to examine them.
     public func removeSetAside() throws(FileError) {

@@ -192,7 +192,8 @@ struct LogWorker: ~Copyable {
     /// The node keeps running, because its memory may have the last copy of the data.
     private mutating func checkDeletion(now: Instant) {
         deletionCheckAt = now + .seconds(1)
-        if file?.isDeleted == true { monitor.withLock { $0.statistics.isFileDeleted = true } }
+        guard file?.isDeleted == true || stateFiles?.isDeleted == true else { return }
+        monitor.withLock { $0.statistics.isFileDeleted = true }
     }
 
     /// Writes zeros behind a small batch in a file that was not filled, such as a node's first. The next syncs then need

@@ -36,6 +36,9 @@ struct LogStateFiles: ~Copyable {
 
     deinit { for descriptor in descriptors { close(descriptor) } }
 
+    /// Whether both files were deleted or moved away, so that a member would refuse to start.
+    var isDeleted: Bool { zip(descriptors, paths).allSatisfy(hasLostName) }
+
     /// Durably and atomically replaces the file of a copy.
     static func replace(_ copy: WALStateCopy, in directory: borrowing DataDirectory)
         throws(FileError)

@@ -76,9 +76,9 @@ public struct DirectoryCheck {
     ) throws {
         let examined = try directory.examineSnapshots()
         lines.append("snapshots: \(examined.count)")
-        if let problem = directory.missingFiles(
+        if let problem = try directory.missingFiles(
             isLogEmpty: report.lastBatch == 0 && report.refusal == nil && !report.isCut,
-            hasSnapshots: !examined.isEmpty, hasPeers: Engine.hasPeers(in: report.nodeRecords))
+            hasPeers: Engine.hasPeers(in: report.nodeRecords))
         {
             problems.append(problem)
         }
@@ -106,7 +106,9 @@ public struct DirectoryCheck {
             }
             if isMadeAgain == true { continue }
             problems.append(
-                "\(group.group): the log begins at entry \(group.firstIndex), and no intact snapshot reaches it; a peer must send one"
+                "\(group.group): the log begins at entry \(group.firstIndex), and no intact snapshot reaches it; "
+                    + (Engine.hasPeers(in: report.nodeRecords)
+                        ? "a peer must send one" : "put its *.snap files back, or restore a backup")
             )
         }
     }
