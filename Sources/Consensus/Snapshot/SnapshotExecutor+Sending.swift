@@ -26,7 +26,8 @@ extension SnapshotExecutor where Files: ~Copyable {
         }
     }
 
-    mutating func endSending(_ id: SnapshotID) {
+    /// Closes the file if it is open for reading. The next read opens it again.
+    public mutating func endSending(_ id: SnapshotID) {
         guard let at = sendings.firstIndex(where: { $0.id == id }) else { return }
         files.close(sendings.remove(at: at).file)
     }

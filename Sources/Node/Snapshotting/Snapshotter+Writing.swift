@@ -302,8 +302,13 @@ extension Snapshotter {
         }
         // The permit only protects latency. A slow holder must not fill this node's disk.
         let fileBytes = min(groups[group].durable.first?.fileBytes ?? 0, context.walBytesMax)
+        // Nor must the lack of a leader keep the only copy of the state in memory.
+        let hasLostSnapshot =
+            !groups[group].unread.isEmpty && newest + 1 < replicas[group].core.log.firstIndex
         let cannotWait =
-            bytesSinceSnapshot(of: group, wal) - growthBytes > 2 * (context.walBytesMax + fileBytes)
+            hasLostSnapshot
+            || bytesSinceSnapshot(of: group, wal) - growthBytes > 2
+                * (context.walBytesMax + fileBytes)
             || replicas[group].applier.slowTime > Self.slowTimeMax + .seconds(10)
         let pausesLong =
             replicas[group].applier.pausesForImage

@@ -94,8 +94,8 @@ def test_segment_lost_on_all_nodes(site):
     assert site.client(node.start().ready().port)("DBSIZE") == KEYS
 
 
-@pytest.mark.parametrize("count", [1, 3])
-def test_snapshots_deleted_while_the_nodes_run(site, count):
+@pytest.mark.parametrize("count, survivors", [(1, 1), (3, 3), (3, 1)])
+def test_snapshots_deleted_while_the_nodes_run(site, count, survivors):
     members = site.cluster(count, "wal-max-size 16mb")
     fill(site, members[0])
 
@@ -105,12 +105,18 @@ def test_snapshots_deleted_while_the_nodes_run(site, count):
     for node in members:
         assert site.client(node.port)("SAVE") == "OK"
     wait(lambda: not any(os.path.exists(os.path.join(node.dir, SECOND)) for node in members), "the logs are truncated")
-    for node in members:
+    running = members[:survivors]
+    for node in members[survivors:]:
+        node.kill()
+    if survivors < count:
+        wait(lambda: call(running[0].port, "SKEIN.HEALTH") == b"$unavailable", "the survivor has no leader")
+        time.sleep(2)
+    for node in running:
         for path in glob.glob(node.dir + "/*.snap"):
             os.remove(path)
-    wait(lambda: all(snapshots(node) == {"g0", "g1"} for node in members), "the nodes have replaced the snapshots", 30)
-    assert all("has deleted or moved the file" in node.log() for node in members)
-    for node in members:
+    wait(lambda: all(snapshots(node) == {"g0", "g1"} for node in running), "the nodes have replaced the snapshots", 30)
+    assert all("has deleted or moved the file" in node.log() for node in running)
+    for node in running:
         node.stop()
     for node in members:
         node.start()

@@ -90,7 +90,12 @@ public final class SnapshotThread: Sendable {
         var queued: [Queued] = []
         while true {
             removal?.step()
-            watch.check(report: report)
+            for id in watch.takeVanished() {
+                // Its replacement may have the same name, but other bytes.
+                executor.endSending(id)
+                report(
+                    .unreadable(id, "another program has deleted or moved the file", isLoad: false))
+            }
             let deadline = min(removal?.dueAt ?? .max, watch.dueAt)
             let goOn: Bool? = monitor.wait(deadline: deadline) { state in
                 if state.isStopping { return false }

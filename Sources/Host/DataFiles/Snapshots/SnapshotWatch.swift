@@ -9,7 +9,7 @@ struct SnapshotWatch {
     private let directory: DataDirectory
     /// The snapshots that the directory should contain.
     private var expected: Set<SnapshotID>
-    /// When to call `check`, in nanoseconds of CLOCK_MONOTONIC.
+    /// When to call `takeVanished`, in nanoseconds of CLOCK_MONOTONIC.
     private(set) var dueAt: UInt64 = 0
 
     private static let intervalNanoseconds: UInt64 = 2_000_000_000
@@ -25,14 +25,13 @@ struct SnapshotWatch {
         if case .removed(let id, _) = event { expected.remove(id) }
     }
 
-    /// Reports each snapshot that has disappeared, once. Does nothing before `dueAt`.
-    mutating func check(report: (SnapshotEvent) -> Void) {
+    /// The snapshots that have disappeared since the last call. Does not look before `dueAt`.
+    mutating func takeVanished() -> [SnapshotID] {
         let now = monotonicNanoseconds()
-        guard now >= dueAt else { return }
+        guard now >= dueAt else { return [] }
         dueAt = now + Self.intervalNanoseconds
-        for id in expected.filter({ isAbsent(directory.path(of: $0.fileName)) }).sorted() {
-            expected.remove(id)
-            report(.unreadable(id, "another program has deleted or moved the file", isLoad: false))
-        }
+        let vanished = expected.filter { isAbsent(directory.path(of: $0.fileName)) }
+        expected.subtract(vanished)
+        return vanished.sorted()
     }
 }
