@@ -158,6 +158,8 @@ extension Scenario {
                 simulation.network.stash(.kinds([.raft]), from: voter, to: reader)
             }
             let next = try stage.waitForLeader()
+            // The replica refuses the voters' first links, while it still takes their previous processes for alive.
+            if !knowsTerm { stage.pass(.seconds(2)) }
             try stage.set(100 + round, at: next)
             try stage.connect(2, to: reader)
             stage.send(2, ClientCommand("READONLY"), ClientCommand("GET", "r"))
