@@ -1,3 +1,5 @@
+internal import Cluster
+
 /// Set when a machine lost power in a relaxed `appendfsync` mode: the node's log may lack entries
 /// that the node has acknowledged.
 struct LogGap {
@@ -77,9 +79,13 @@ extension Simulation {
         guard !gap.isOfMajority, !checker.hasLost else { return }
         for group in gap.committed.keys.sorted()
         where !isMerged(group) && !isReader(number, of: group) {
-            let reached = readings.first { $0.group == group }?.commit ?? 0
-            let wanted = gap.committed[group] ?? 0
-            guard reached < wanted else { continue }
+            let reading = readings.first { $0.group == group }
+            let (reached, wanted) = (reading?.commit ?? 0, gap.committed[group] ?? 0)
+            // With more nodes than replicas, a node has nothing to catch up with in some groups.
+            let isElsewhere =
+                reading == nil
+                && map?.placement(of: group)?.names(UInt16(nodes[number].raftID)) == false
+            guard reached < wanted, !isElsewhere else { continue }
             fail(
                 "gap",
                 "node \(number) trusts its log of group \(group) up to \(reached), but \(wanted) was committed when its machine went down"
