@@ -187,6 +187,8 @@ extension Scenario {
     private static func restartWithChildAndParents(_ stage: Stage) throws(ScenarioError) {
         try stage.connect(1, to: 1)
         try stage.fill([key("k", in: 0), key("k", in: 7)], bytes: 50_000)
+        // The parents are dropped once all nodes have saved the child, so another node must not finish first.
+        stage.allowSnapshots(false, on: [1])
         try stage.merge(1, 2, upTo: .saved, on: 3)
         let before = stage.simulation.nodes[3].process?.keyBytes ?? 0
         restartWithoutPower([3], stage)
@@ -195,6 +197,7 @@ extension Scenario {
         stage.met("replayed parents", times: stage.reading(3, 1)?.isRetired == true ? 2 : 0)
         let after = stage.simulation.nodes[3].process?.keyBytes ?? 0
         try stage.expect(after < before + 50_000, "the keys took \(before) bytes, and now \(after)")
+        stage.allowSnapshots(true, on: [1])
     }
 
     private static func interruptRemoval(_ stage: Stage) throws(ScenarioError) {
