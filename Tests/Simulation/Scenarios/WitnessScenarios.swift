@@ -1,4 +1,5 @@
 internal import Bytes
+internal import PeerProtocol
 internal import RESP
 internal import Raft
 internal import Snapshot
@@ -32,6 +33,10 @@ extension Scenario {
             "witness-of-two",
             "of two witnesses only one has a log that reaches back to the last node with keys",
             options: withTwoWitnesses, play: witnessOfTwo),
+        Scenario(
+            "witness-silent-successor",
+            "a witness that leads hands over at once, although one of the nodes with its whole log sends no heartbeats",
+            options: withTwoWitnesses, play: skipSilentSuccessor),
     ]
 
     private static let witness = 3
@@ -189,6 +194,26 @@ extension Scenario {
         try stage.expect(reply.isError, "the last node with keys was removed")
         try expect(stage, keys: 300, at: witness)
         try stage.expect(!(try stage.call(2, ClientCommand("ROLE"))).isError, "ROLE has failed")
+    }
+
+    /// The witness picks its successor at random, so this takes several rounds. `Engine.checkSkippedPhases` notices a delay.
+    private static func skipSilentSuccessor(_ stage: Stage) throws(ScenarioError) {
+        let (simulation, witnesses) = (stage.simulation, [4, 5])
+        for round in 0..<12 {
+            let leader = try stage.waitForLeader()
+            let others = (1...3).filter { $0 != leader }
+            for node in others { simulation.network.stash(.kinds([.raft]), from: leader, to: node) }
+            try write(stage, keys: 10 * round..<10 * round + 10, at: leader)
+            simulation.network.silenced = Set(witnesses.map { [others[0], $0] })
+            stage.kill(leader)
+            for node in others { simulation.network.dropStash(from: leader, to: node) }
+            try stage.wait("the audible node to lead") { stage.leader(of: 1) == others[1] }
+            simulation.network.silenced = []
+            stage.start(leader)
+            try stage.wait("the nodes to catch up") { simulation.replicasAgree }
+        }
+        let handOvers = witnesses.map { logged(stage, "reason=witness", by: $0) }
+        stage.met("groups handed over", times: handOvers.reduce(0, +))
     }
 
     private static func witnessOfTwo(_ stage: Stage) throws(ScenarioError) {

@@ -53,8 +53,13 @@ extension Replica {
         }
         guard !ready.isEmpty else { return nil }
         // At random, so that one that cannot win does not get every attempt.
-        let successor = ready[Int(random.below(UInt64(ready.count)))].id
-        return transferLeadership(to: successor, moment) ? successor : nil
+        let first = Int(random.below(UInt64(ready.count)))
+        // The core refuses one that is silent or loading. The group has no leader meanwhile, so the next one is tried at once.
+        for successor in ready[first...] + ready[..<first]
+        where transferLeadership(to: successor.id, moment) {
+            return successor.id
+        }
+        return nil
     }
 }
 

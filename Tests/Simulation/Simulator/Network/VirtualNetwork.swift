@@ -60,6 +60,8 @@ struct VirtualNetwork {
     private var lastNumber = 0
 
     private var blocked: [Bool]
+    /// The pairs `[from, to]` whose heartbeats are dropped, although their connections work.
+    var silenced: Set<[Int]> = []
     private var clogged: [Moment]
     /// Delay that a scenario adds to single directions.
     private var extraDelay: [Interval]
@@ -432,7 +434,9 @@ struct VirtualNetwork {
 
     /// Sends a liveness message, which may be lost, delayed or duplicated.
     mutating func sendLiveness(from: Int, to: Int, bytes: [UInt8], now: Moment) {
-        if isBlocked(from: from, to: to) || random.happens(options.livenessLoss) {
+        if isBlocked(from: from, to: to) || silenced.contains([from, to])
+            || random.happens(options.livenessLoss)
+        {
             counts.add(.livenessDropped)
             return
         }
