@@ -137,7 +137,7 @@ struct SkeinSim: ParsableCommand {
                 known.filter { explore == "all" || $0 == explore },
                 depth: depth.map { .exactly($0) } ?? .standard, statesMax: states)
         } else if let scenario {
-            try session.play(scenarios: scenario)
+            try session.play(scenarios: scenario, seeds: seeds ?? 1)
         } else if etcd {
             session.playEtcd(until: limit)
         } else {
@@ -259,7 +259,7 @@ struct Session {
     }
 
     /// - Parameter isPart: seeds follow, and the totals include both.
-    mutating func play(scenarios name: String, isPart: Bool = false) throws {
+    mutating func play(scenarios name: String, seeds: Int = 1, isPart: Bool = false) throws {
         let chosen = Scenario.all.filter {
             name == "all"
                 || (name.last == "*" ? $0.name.hasPrefix(name.dropLast()) : $0.name == name)
@@ -267,7 +267,9 @@ struct Session {
         guard !chosen.isEmpty else {
             throw ValidationError("no scenario is called \(name); --list shows them")
         }
-        for scenario in chosen where !isEnough {
+        for run in 0..<max(seeds, 0) * chosen.count where !isEnough {
+            let scenario = chosen[run % chosen.count]
+            seed = firstSeed &+ UInt64(run / chosen.count)
             let replay = "skein-sim \(seed) --scenario \(scenario.name)"
             CrashNotice.prepare(
                 "skein-sim: crashed; replay with: \(replay)\nskein-sim: seed=\(seed) commit=\(commit)\n"
