@@ -141,13 +141,45 @@ extension Membership {
                 continue
             }
             guard peers.links[index].submittedAt + .seconds(1) <= context.now.boot else { continue }
-            peers.links[index].submitted(at: context.now.boot)
             guard let new = newcomer(hello, over: index, peers) else { continue }
-            submit(
-                .add(new, replacing: roster.staying(named: hello.name)?.id.raw), &control, &peers,
-                &context)
+            let replaced = roster.staying(named: hello.name)?.id
+            if let replaced, let at = peers.index(of: replaced),
+                let group = Self.groupThatNeeds(replaced, control.replicas, context)
+            {
+                let reason =
+                    "its data directory is empty, and group \(group.raw) is unavailable without its former directory"
+                peers.noteRefusal(
+                    at, "replacement-deferred peer=\(new.name) reason=\"\(reason)\"", reason,
+                    &context)
+                continue
+            }
+            peers.links[index].submitted(at: context.now.boot)
+            submit(.add(new, replacing: replaced?.raw), &control, &peers, &context)
         }
         return isWaiting
+    }
+
+    /// A data group in which the node may vote, and which does not serve without it; nil if there is none.
+    ///
+    /// Replacing a member cannot be undone, and an empty directory may only be a volume that was not mounted. A new id could
+    /// not help such a group, which cannot change its members, whereas the former directory may still come back.
+    private static func groupThatNeeds(
+        _ node: NodeID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> GroupID? {
+        let health = ClusterHealth(replicas, context)
+        for (id, group) in health.groups.sorted(by: { $0.key < $1.key }) where id != .system {
+            // The target of a move votes before the map says so.
+            let target = context.map?.placement(of: id.raw)?.target ?? []
+            guard group.voters.contains(node) || target.contains(node.raw) else { continue }
+            // The node's former process may have stopped too recently to count as down.
+            let others = group.voters.count { $0 != node && !group.down.contains($0) }
+            if !group.state.isAvailable || 2 * others <= group.voters.count
+                || replicas.leader(of: id, context) == node
+            {
+                return id
+            }
+        }
+        return nil
     }
 
     /// Describes an applicant for the map. Its address is the one given to SKEIN.MEET, or else that of the

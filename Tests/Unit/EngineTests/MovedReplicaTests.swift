@@ -8,6 +8,7 @@ import Testing
 
 @_spi(Admin) @testable import Engine
 @testable import NodeCore
+@testable import Simulator
 
 /// What clients see of a node that has no replica, or is just getting one. Of four nodes, the first three hold the only group.
 @Suite struct MovedReplicaTests {
@@ -34,6 +35,42 @@ import Testing
     private func space(_ cluster: EngineCluster, _ node: Int, _ space: LogSpace) {
         cluster.nodes[node].process?.engine.logSpaceChanged(to: space, now: cluster.now)
         cluster.run(milliseconds: 200)
+    }
+
+    @Test func `the target of an unrecorded move is not replaced while it has the only copy`()
+        throws
+    {
+        let cluster = try EngineCluster(nodes: 5) { $0.replicationFactor = 1 }
+        cluster.run(milliseconds: 5000)
+        let source = try #require(cluster.leader())
+        func placement() -> (voters: [Int], target: [Int]) {
+            let found = cluster.nodes[source].process!.engine.context.map!.placement(of: 1)!
+            return (found.voters.map { Int($0) - 1 }, found.target.map { Int($0) - 1 })
+        }
+        let client = try cluster.open(source)
+        try #require(cluster.expect("+OK\r\n", to: "SET a 1\r\n", client) == nil)
+        cluster.send("SKEIN.DRAIN \(source + 1)\r\n", client)
+        try #require(cluster.run { placement().target != [source] })
+        let target = placement().target[0]
+        // Without its Raft messages, the system group cannot record the end of the move.
+        cluster.replace = { frame, _, _ in
+            frame[8] == PeerFrameKind.raft.rawValue && frame[9] == 0 ? nil : frame
+        }
+        cluster.run(milliseconds: 6000)
+        try #require(cluster.leader() == target && placement().voters == [source])
+
+        cluster.stop(target)
+        let volume = (cluster.nodes[target].disk, cluster.nodes[target].snapshots)
+        cluster.wipe(target)
+        cluster.replace = nil
+        try cluster.start(target)
+        cluster.run(milliseconds: 10_000)
+        try #require(!cluster.lines.contains { $0.contains("node-added") })
+        cluster.stop(target)
+        (cluster.nodes[target].disk, cluster.nodes[target].snapshots) = volume
+        try cluster.start(target)
+        cluster.run(milliseconds: 10_000)
+        #expect(cluster.expect(":1\r\n", to: "EXISTS a\r\n", try cluster.open(source)) == nil)
     }
 
     @Test func `a replica that returns after a restart is not reported as lost`() throws {
