@@ -233,7 +233,7 @@ extension ClusterRecovery.Plan {
         let recovered = log.groups
         guard !member.isWitness else {
             throw .unusable(
-                "\(member.name) is a witness and has no keys: use another node's directory, or restore a backup"
+                "\(member.name) is a witness and has no keys: list a data node's directory too, and name a new one with --into, or restore a backup"
             )
         }
         let isRenamed = nodeName != nil && nodeName != member.name
@@ -277,7 +277,8 @@ extension ClusterRecovery.Plan {
         }
         account = ClusterRecovery.account(
             of: member.name, becoming: node.name, history, old, groups, tail: log.tornTail,
-            wasCut: log.wasCut, losses: merges.losses + old.losses(ofReader: member.id))
+            wasCut: log.wasCut,
+            losses: merges.losses + old.losses(ofReader: member.id) + old.lossesToWitnesses)
     }
 
     /// Adds the groups that an entry of the log splits off, but that the node had not created yet. Their parent's `restored` entry

@@ -57,6 +57,17 @@ extension ClusterMap {
             ? [] : ["  the node was a read replica of \(names), so no write has waited for it"]
     }
 
+    /// A line for the operator if a witness votes in some group.
+    var lossesToWitnesses: [String] {
+        let names = members.filter { member in
+            member.isWitness && groups.contains { $0.placement.voters.contains(member.id) }
+        }.map(\.name).joined(separator: ", ")
+        if names.isEmpty { return [] }
+        return [
+            "  later writes that a witness (\(names)) may still have: to keep them, list its directory too, and name a new one with --into"
+        ]
+    }
+
     /// Whether a node is a read replica, and votes in no data group.
     func onlyReads(_ node: UInt16) -> Bool {
         !groups(readBy: node).isEmpty
