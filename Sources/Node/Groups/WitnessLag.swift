@@ -8,7 +8,7 @@ internal import Replication
 public struct WitnessLag: Equatable, Sendable {
     /// The voter with keys that is furthest behind.
     public let node: NodeID
-    /// The committed entries that it lacks.
+    /// The committed entries that it is known to lack.
     public let entries: UInt64
     /// About how many bytes of WAL were written since; `wal-max-size` or more if the leader's log no longer reaches there.
     public let bytes: Int
@@ -23,11 +23,12 @@ extension Groups {
         let voters = replicas[group].core.members.voters
         guard replicas[group].withKeys(voters).count < voters.count else { return nil }
         let last = min(replicas[group].core.commit, replicas[group].core.durableIndex)
-        // A new leader does not know yet how far its followers have replicated.
-        let known = replicas[group].followersWithKeys.filter {
-            $0.isVoter && ($0.match > 0 || $0.state == .snapshot)
+        // A voter that has acknowledged nothing to this leader lacks at least the entries of its term.
+        let beforeTerm = replicas[group].core.termStartIndex - 1
+        let positions = replicas[group].followersWithKeys.filter(\.isVoter).map {
+            (id: $0.id, match: $0.match > 0 || $0.state == .snapshot ? $0.match : beforeTerm)
         }
-        guard let slowest = known.min(by: { $0.match < $1.match }), slowest.match < last else {
+        guard let slowest = positions.min(by: { $0.match < $1.match }), slowest.match < last else {
             return nil
         }
         let bytes =

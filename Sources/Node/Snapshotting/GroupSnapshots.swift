@@ -61,6 +61,9 @@ public struct GroupSnapshots {
     public var loading: SnapshotLoad?
     /// On a witness: the earliest time to ask the leader whether it may truncate its log.
     var askToCutAt = Instant(nanoseconds: .min)
+    /// On a witness: its log has grown beyond half of `wal-max-size` for a member with keys, which has not caught up since.
+    /// The witness may have had to drop the entries that the member needs. Nil until a leader has replied to this process.
+    public internal(set) var isLogFilling: Bool?
     /// On a witness: the last term in which it led a node that needed a snapshot.
     var refusedIn: Term = 0
 

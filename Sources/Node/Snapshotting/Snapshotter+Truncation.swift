@@ -196,11 +196,17 @@ extension Snapshotter {
             && groups[group].newestIndex >= replicas[group].core.log.firstIndex
     }
 
+    /// Whether this witness must ask the leader even with nothing to truncate. Only a reply can end the warning about a
+    /// filling log, or restore it after a restart.
+    func watchesLag(_ group: GroupID, _ replicas: borrowing LocalReplicas) -> Bool {
+        replicas[group].isWitness && groups[group].isLogFilling != false
+    }
+
     mutating func askToCut(
         _ group: GroupID, _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
         _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
-        guard wantedCut(of: group, replicas, wal, context) != nil,
+        guard wantedCut(of: group, replicas, wal, context) != nil || watchesLag(group, replicas),
             let leader = replicas.leader(of: group, context),
             mustAskToCut(group, every: Self.cutRequestInterval, now: context.now.boot)
         else { return }
@@ -224,10 +230,16 @@ extension Snapshotter {
         _ held: HeldEntriesFrame, of group: GroupID, from peer: NodeID,
         _ replicas: inout LocalReplicas, _ wal: borrowing NodeLog, _ context: inout NodeContext
     ) {
-        guard replicas[group].isWitness, replicas[group].core.leader == peer,
-            let wanted = wantedCut(of: group, replicas, wal, context)
-        else { return }
+        guard replicas[group].isWitness, replicas[group].core.leader == peer else { return }
         let first = replicas[group].core.log.firstIndex
+        let isNeeded = held.byAll < min(first, held.byLeader)
+        // `byAll` is 0 if the leader does not know some member's position.
+        let hasDropped = held.byAll > 0 && held.byAll + 1 < first
+        let isScarce =
+            wal.bytesHeld(by: group) > context.walBytesMax / 2 || context.capacity.onDisk != .ample
+        setLogFilling(
+            isNeeded && (hasDropped || isScarce || groups[group].isLogFilling == true), of: group)
+        guard let wanted = wantedCut(of: group, replicas, wal, context) else { return }
         if held.byAll >= first {
             return cutLog(of: group, after: min(wanted, held.byAll), &replicas, wal, &context)
         }

@@ -198,7 +198,7 @@ extension Snapshotter {
         let older = groups[group].durable.dropFirst().first?.id.index ?? 0
         return groups[group].isInUse || taking?.group == group
             || isDue(group, replicas, wal, context) || unsaved[group] != nil
-            || older >= replicas[group].core.log.firstIndex
+            || older >= replicas[group].core.log.firstIndex || watchesLag(group, replicas)
     }
 
     /// Handles BGSAVE: requests a snapshot of every group, each as soon as it has its permit. Returns

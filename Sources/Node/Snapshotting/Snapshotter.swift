@@ -633,6 +633,10 @@ public struct Snapshotter: ~Copyable {
         return true
     }
 
+    mutating func setLogFilling(_ isFilling: Bool, of group: GroupID) {
+        groups[group].isLogFilling = isFilling
+    }
+
     mutating func isFirstRefusal(_ group: GroupID, in term: Term) -> Bool {
         defer { groups[group].refusedIn = term }
         return groups[group].refusedIn != term

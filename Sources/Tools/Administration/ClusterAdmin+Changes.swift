@@ -96,6 +96,10 @@ extension ClusterAdmin {
                 let member = try await memberStatus().members.filter { $0.number == found.number }
                 for outcome in try await link.ask(member, ["SKEIN.STATUS"]) {
                     guard let status = try? NodeStatus(outcome.get()) else { continue }
+                    // The member may be the former owner of the address, which the new node has yet to replace.
+                    guard status.reason.isEmpty else {
+                        return .init(0, of: 1, "\(address) is not a member: \(status.reason)")
+                    }
                     let peers = status.members.filter { $0.number != found.number }
                     if !peers.isEmpty, !peers.contains(where: \.isHeard) {
                         return .init(
@@ -108,10 +112,29 @@ extension ClusterAdmin {
         }
     }
 
-    /// What the cluster would lose by `removeNode`; nil if other nodes take the node's place. It changes nothing.
-    public func risk(ofRemoving name: String) async throws -> String? {
+    /// What the cluster would lose by `removeNode`, and what to do instead; nil if other nodes take the node's place. It changes
+    /// nothing.
+    public func risk(ofRemoving name: String) async throws -> (loss: String, remedy: String)? {
         let found = try await node(name)
-        return try await memberStatus().risk(ofRemoving: found)
+        return await risk(ofRemoving: found, try await memberStatus())
+    }
+
+    private func risk(ofRemoving node: NodeLine, _ own: NodeStatus) async -> (
+        loss: String, remedy: String
+    )? {
+        // Only a witness lets a majority outlive the last current copy. Asking all nodes is slow while one is frozen.
+        if own.members.contains(where: { $0.flags.contains("witness") }),
+            let group = try? await status().groups.first(where: { group in
+                group.lacksCurrentDataNode
+                    && group.replicas.contains { $0.node == node.name && $0.problem == "down" }
+            })
+        {
+            return (
+                "\(node.name) may have the only copy of the latest writes to group \(group.number)",
+                "Start it, follow docs/operating/recovery.md if it is lost"
+            )
+        }
+        return own.risk(ofRemoving: node).map { ($0, "Add a node first") }
     }
 
     /// Removes a node from every group and from the cluster, dead or alive.
@@ -123,10 +146,11 @@ extension ClusterAdmin {
             found.link == "myself"
             ? own.members.first { $0.isHeard && $0.number != own.number } : nil
         let held = own.groupCount(on: found.number)
+        let warning = await risk(ofRemoving: found, own)?.loss
         _ = try await link.call(["SKEIN.FORGET", found.id])
         let result = ClusterChange.Progress(
             result: "\(found.name) (\(found.number)) is no longer a member")
-        return ClusterChange(title: "remove \(found.name)", warning: own.risk(ofRemoving: found)) {
+        return ClusterChange(title: "remove \(found.name)", warning: warning) {
             let status: NodeStatus
             do {
                 if let observer {

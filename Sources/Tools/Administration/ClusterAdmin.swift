@@ -51,23 +51,27 @@ public struct ClusterAdmin: Sendable {
     public func status() async throws -> ClusterStatus {
         let first = try await memberStatus()
         var replies: [NodeStatus] = []
+        var occupantReasons: [Int: String] = [:]
         var asked: Set<Int> = []
         var pending = first.members
         while !pending.isEmpty {
             asked.formUnion(pending.map(\.number))
             for (member, outcome) in zip(pending, try await link.ask(pending, ["SKEIN.STATUS"])) {
+                guard let reply = try? NodeStatus(outcome.get()) else { continue }
                 // Another node may have taken its address.
-                if let reply = try? NodeStatus(outcome.get()), reply.cluster == first.cluster,
-                    reply.number == member.number
-                {
+                if reply.cluster == first.cluster, reply.number == member.number {
                     replies.append(reply)
+                } else if !reply.reason.isEmpty {
+                    occupantReasons[member.number] = reply.reason
                 }
             }
             let newest = replies.max { $0.mapVersion < $1.mapVersion }
             pending = newest?.members.filter { !asked.contains($0.number) } ?? []
         }
         if !replies.contains(where: { $0.number == first.number }) { replies.append(first) }
-        guard let status = ClusterStatus(replies) else { throw AdminError.noSkein }
+        guard let status = ClusterStatus(replies, occupantReasons: occupantReasons) else {
+            throw AdminError.noSkein
+        }
         return status
     }
 

@@ -30,6 +30,7 @@ extension ClusterStatus {
         if nodes.contains(where: { $0.state == "up" && !$0.unheard.isEmpty }) {
             parts.append("some links are down")
         }
+        if !fillingWitnessReporters.isEmpty { parts.append("a witness's log is filling up") }
         if policy?.unmet != nil { parts.append("the placement policy is not met") }
         let atRisk = regions.filter(\.isAtRisk).map(\.name)
         if !atRisk.isEmpty, verdict != .unavailable {
@@ -96,7 +97,18 @@ extension ClusterStatus {
             let names = nodes.filter { $0.refusals.contains(refusal) }.map(\.member.name)
             return "\(refusal) on \(names.joined(separator: ", ")): \(remedy(for: refusal))"
         }
-        lines += nodes.filter(\.needsAttention).compactMap(\.remedy)
+        // An unavailable group cannot change its members, and the absent node may have the last copy of its keys.
+        let mayRemove = verdict != .unavailable
+        lines += nodes.filter(\.needsAttention).compactMap { $0.remedy(mayRemove: mayRemove) }
+        if groups.contains(where: \.lacksCurrentDataNode) {
+            lines.append(
+                "only an absent data node has all acknowledged writes. Start it, and keep its data directory. If it is permanently lost, restore a backup, or use skein recover, which loses the writes that the other data nodes lack: see docs/operating/recovery.md"
+            )
+        } else if !fillingWitnessReporters.isEmpty {
+            lines.append(
+                "witness-log-filling on \(fillingWitnessReporters.joined(separator: ", ")): the witness may have to drop entries that an absent or lagging data node needs. Bring that node back, and do not stop another data node until it has caught up"
+            )
+        }
         if groups.contains(where: { $0.problems.first == "no majority" }) {
             lines.append(
                 "if these nodes are permanently lost, skein recover can rebuild the cluster from the surviving nodes: see docs/operating/recovery.md"
@@ -168,10 +180,15 @@ extension ClusterStatus {
 
 extension ClusterStatus.Node {
     /// The cause of the node's state, and the next step; nil if waiting is enough.
-    fileprivate var remedy: String? {
+    fileprivate func remedy(mayRemove: Bool) -> String? {
         let name = member.name
+        if state == "down", let occupantReason {
+            return
+                "\(name) is running with another data directory, and says: \(occupantReason). If its own directory still exists, for example on a volume that is not mounted, restart it with that directory"
+        }
         let peers = (unheard + relayed).joined(separator: ", ")
         return switch state {
+        case "down" where !mayRemove: "\(name) is not responding. Start it"
         case "down":
             "\(name) is not responding. Start it. If it is lost, add a new node, and then run skein node remove \(name)"
         case "unreachable":

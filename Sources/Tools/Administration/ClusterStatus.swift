@@ -43,6 +43,8 @@ public struct ClusterStatus: Sendable {
         public let refusals: [String]
         /// Its other reasons of SKEIN.HEALTH that it knows first-hand. Each makes the cluster degraded.
         let warnings: [String]
+        /// If a process with another data directory replies at its address: why that process is not a member.
+        let occupantReason: String?
         /// How many groups with keys it votes in, leads, and has a read replica of.
         public fileprivate(set) var replicas = 0, leaders = 0, readReplicas = 0
 
@@ -97,6 +99,9 @@ public struct ClusterStatus: Sendable {
         /// The sets of voters that each need a majority: two during a membership change.
         let quorums: [[Voter]]
         let isMoving, mustSurviveRegion: Bool
+
+        /// Whether it has a majority, but cannot serve until an absent data node returns.
+        var lacksCurrentDataNode: Bool { problems.first == ClusterStatus.noCurrentDataNode }
     }
 
     public private(set) var nodes: [Node] = []
@@ -130,8 +135,12 @@ public struct ClusterStatus: Sendable {
     /// transfer leaderships up to the same lag.
     private static let lagMax = 64
 
+    private static let noCurrentDataNode = "no up-to-date data node"
+
     /// Evaluates the replies of the nodes of one cluster; nil if none of them has a map.
-    public init?(_ replies: [NodeStatus]) {
+    ///
+    /// - Parameter occupantReasons: by member number, why the process at that member's address is not a member.
+    public init?(_ replies: [NodeStatus], occupantReasons: [Int: String] = [:]) {
         let newest = replies.max {
             ($0.mapVersion, $0.settingsVersion) < ($1.mapVersion, $1.settingsVersion)
         }
@@ -161,7 +170,8 @@ public struct ClusterStatus: Sendable {
                 }.map(\.name),
                 hasOldSettings: own.map { $0.settingsVersion < newestSettings } ?? false,
                 fileDiffers: own?.fileDiffers ?? [], httpPort: own?.httpPort, storage: own?.storage,
-                refusals: own?.refusals ?? [], warnings: own?.warnings ?? [])
+                refusals: own?.refusals ?? [], warnings: own?.warnings ?? [],
+                occupantReason: occupantReasons[member.number])
         }
         for group in map.groups {
             var judged = judge(group, in: map)
@@ -183,7 +193,12 @@ public struct ClusterStatus: Sendable {
     /// Whether all nodes are up and all voters are in sync and have their indexes, so that waiting would not add redundancy.
     public var isSettled: Bool {
         groups.allSatisfy(\.isSettled) && !nodes.contains(where: \.needsAttention)
-            && search?.building.isEmpty != false
+            && search?.building.isEmpty != false && fillingWitnessReporters.isEmpty
+    }
+
+    /// The names of the nodes that report `witness-log-filling`.
+    var fillingWitnessReporters: [String] {
+        nodes.filter { $0.warnings.contains("witness-log-filling") }.map(\.member.name)
     }
 
     /// Whether any one node can be stopped now without making a group unavailable. Never with fewer than three
@@ -226,7 +241,7 @@ public struct ClusterStatus: Sendable {
         var verdict: Verdict = problems.isEmpty ? .healthy : .degraded
         if leader == nil {
             let cause: String
-            (verdict, cause) = judgeWithoutLeader(quorums, isNew: group.isNew)
+            (verdict, cause) = judgeWithoutLeader(quorums, replicas, isNew: group.isNew)
             problems.insert(cause, at: 0)
         }
         for at in nodes.indices where group.number > 0 {
@@ -297,7 +312,9 @@ public struct ClusterStatus: Sendable {
         }?.key
     }
 
-    private func judgeWithoutLeader(_ quorums: [[Int]], isNew: Bool) -> (Verdict, String) {
+    private func judgeWithoutLeader(
+        _ quorums: [[Int]], _ replicas: [Int: NodeStatus.Replica], isNew: Bool
+    ) -> (Verdict, String) {
         for quorum in quorums {
             let running = quorum.count { !["down", "outside"].contains(state(of: $0)) }
             if 2 * running <= quorum.count { return (.unavailable, "no majority") }
@@ -305,7 +322,21 @@ public struct ClusterStatus: Sendable {
         if quorums.joined().contains(where: { state(of: $0) == "unreachable" }) {
             return (.degraded, "leader unknown")
         }
+        let withKeys = quorums.joined().compactMap { replicas[$0] }.filter { $0.witnessFirst == 0 }
+        if !withKeys.isEmpty, withKeys.allSatisfy({ Self.isBeyondWitnesses($0, among: replicas) }) {
+            return (.unavailable, Self.noCurrentDataNode)
+        }
         return isNew ? (.degraded, "being created") : (.unavailable, "no leader")
+    }
+
+    /// Whether a replica with keys needs entries that all witnesses have dropped. Only another data node can then bring
+    /// it up to date. A replica that is loading does not know its position yet.
+    private static func isBeyondWitnesses(
+        _ replica: NodeStatus.Replica, among replicas: [Int: NodeStatus.Replica]
+    ) -> Bool {
+        let oldest = replicas.values.map(\.witnessFirst).filter { $0 > 0 }.min() ?? 0
+        return replica.witnessFirst == 0 && replica.state != "loading"
+            && replica.commit + 1 < oldest
     }
 
     /// Why a voter could not stand in for another one now; nil if it could.
@@ -325,6 +356,11 @@ public struct ClusterStatus: Sendable {
                 return "not replicating"
             }
             lag += lacking
+        } else if leader == nil {
+            if Self.isBeyondWitnesses(replica, among: replicas) {
+                return "lacks entries that the witness has dropped"
+            }
+            lag += (replicas.values.map(\.commit).max() ?? 0) - replica.commit
         }
         return lag > Self.lagMax ? "lagging by \(plural(lag, "entry", "entries"))" : nil
     }

@@ -28,7 +28,9 @@ extension NodeStatus {
         // The cluster refuses to remove its last node with keys.
         guard after.copies > 0 else { return nil }
         var losses: [String] = []
-        if after.copies < before.copies || after.voters < before.voters {
+        // If a witness takes the place of a dead node, the keys keep the copies that they have.
+        let isUp = holders.contains { $0.number == node.number && $0.isHeard }
+        if after.copies < before.copies && isUp || after.voters < before.voters {
             losses.append(
                 "each key has \(plural(after.copies, "copy", "copies")), "
                     + "though replication-factor is \(replicationFactor)")

@@ -63,6 +63,8 @@ public struct NodeStatus: Sendable {
         let followers: [Int: Int]
         /// On a leader: the voter whose lag is about to fill a witness's log; otherwise 0.
         let fillsWitness: Int
+        /// On a witness: the index of the oldest entry in its log; otherwise 0.
+        let witnessFirst: Int
     }
 
     public let number: Int
@@ -195,7 +197,8 @@ public struct NodeStatus: Sendable {
                 outgoing: line.integers("outgoing"), term: line.integer("term"),
                 commit: line.integer("commit"), unapplied: line.integer("unapplied"),
                 leader: line.integer("leader"), leads: line.integer("leads") == 1,
-                followers: followers, fillsWitness: line.integer("fills-witness"))
+                followers: followers, fillsWitness: line.integer("fills-witness"),
+                witnessFirst: line.integer("witness-first"))
         case "reader": readers[number] = line.text("state")
         case "region": roundTrips[line.text("name")] = line.integer("round-trip")
         case "policy": policy = line

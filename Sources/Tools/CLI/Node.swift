@@ -76,15 +76,15 @@ struct Node: ParsableCommand {
 
         func run() throws {
             if !yes, let risk = try member.administer({ try await $0.risk(ofRemoving: node) }) {
-                try confirm(risk)
+                try confirm(risk.loss, remedy: risk.remedy)
             }
             try member.administer { try await $0.removeNode(node).show(waiting: wait.count) }
         }
 
-        private func confirm(_ risk: String) throws {
+        private func confirm(_ risk: String, remedy: String) throws {
             guard isatty(STDIN_FILENO) == 1 else {
                 throw Output.failure(
-                    "nothing was removed: \(risk). Add a node first, or pass --yes")
+                    "nothing was removed: \(risk). \(remedy), or pass --yes")
             }
             guard isConfirmed("warning: \(risk)\nRemove it anyway?") else {
                 throw Output.failure("nothing was removed")

@@ -8,6 +8,60 @@ extension ProcessTests {
         private let tool = URL(filePath: Binary.path).deletingLastPathComponent()
             .appending(path: "skein").path
 
+        @Test func `the tools protect the last up-to-date node, and let a stale one be replaced`()
+            throws
+        {
+            let cluster = try TestCluster(directives: ["replication-factor 3"])
+            let (first, second, witness) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            try witness.start(
+                "--witness", "yes", "--wal-max-size", "16mb", "--wal-growth-percentage", "0")
+            try cluster.start()
+            second.kill()
+            try #require(eventually(within: .seconds(10)) { try cluster.acceptsWrites(first) })
+            let (client, value) = (try first.client(), String(repeating: "v", count: 1 << 20))
+            try #require(
+                eventually(within: .seconds(60)) {
+                    _ = try client.call("SET", "key", value)
+                    return witness.log.contains("witness-log-full")
+                })
+            first.kill()
+            try second.start()
+            try #require(
+                eventually(within: .seconds(20)) {
+                    try shell("\(tool) status --port \(second.port)").output
+                        .contains("no up-to-date data node")
+                })
+            let refused = try shell("\(tool) node remove n1 --port \(second.port) 2>&1 </dev/null")
+            #expect(refused.code == 1 && refused.output.contains("n1 may have the only copy"))
+
+            // As if its volume were not mounted.
+            let volume = first.folder.appending(path: "volume")
+            try FileManager.default.moveItem(at: first.dataFolder, to: volume)
+            try FileManager.default.createDirectory(
+                at: first.dataFolder, withIntermediateDirectories: true)
+            try first.start()
+            try #require(
+                eventually(within: .seconds(20)) {
+                    try shell("\(tool) status --port \(second.port)").output
+                        .contains("n1 is running with another data directory")
+                })
+            let added = try shell(
+                "\(tool) node add 127.0.0.1:\(first.port) --cluster-port \(first.clusterPort) --wait 2 -p \(second.port) 2>&1"
+            )
+            #expect(added.code != 0 && added.output.contains("is not a member"), "\(added.output)")
+            first.kill()
+            try FileManager.default.removeItem(at: first.dataFolder)
+            try FileManager.default.moveItem(at: volume, to: first.dataFolder)
+
+            try first.start()
+            try #require(try shell("\(tool) status --wait --timeout 60 -p \(first.port)").code == 0)
+            second.kill()
+            try #require(eventually(within: .seconds(10)) { try cluster.acceptsWrites(first) })
+            try first.add(try cluster.addNode())
+            let removed = try shell("\(tool) node remove n2 --port \(first.port) 2>&1 </dev/null")
+            #expect(removed.code == 0, "\(removed.output)")
+        }
+
         @Test func `a witness passes on a write, and is never taken for a node with keys`() throws {
             let cluster = try TestCluster()
             let (first, second, witness) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -32,6 +86,8 @@ extension ProcessTests {
             witness.kill()
             let recovery = try shell("\(tool) recover --force \(witness.dataFolder.path) 2>&1")
             #expect(recovery.code != 0 && recovery.output.contains("is a witness"))
+            let plan = try shell("\(tool) recover \(first.dataFolder.path) 2>&1")
+            #expect(plan.output.contains("a witness (n3) may still have"), "\(plan.output)")
             for (node, made, now) in [(witness, "yes", "no"), (first, "no", "yes")] {
                 try node.start("--witness", now)
                 #expect(node.exitCode(within: .seconds(10)) ?? 0 != 0)

@@ -132,6 +132,30 @@ extension EngineCluster {
                 && status.groups[1].problems.first?.hasPrefix("n\(node + 1) ") == true)
     }
 
+    @Test func `without a leader, a replica that lacks committed entries is not in sync`() throws {
+        let cluster = try formed(nodes: 5)
+        let (leader, behind) = (try #require(cluster.leader()), cluster.follower())
+        cluster.stop(behind)
+        let client = try cluster.open(leader)
+        for _ in 0..<100 {
+            try #require(cluster.expect("+OK\r\n", to: "SET a 1\r\n", client) == nil)
+        }
+        cluster.run(milliseconds: 1000)
+        #expect(try status(cluster).remedies.contains { $0.contains("skein node remove") })
+
+        let current = try #require(cluster.nodes.indices.first { $0 != leader && $0 != behind })
+        for node in cluster.nodes.indices where node != current && node != behind {
+            cluster.stop(node)
+        }
+        try cluster.start(behind)
+        cluster.run(milliseconds: 3000)
+        let status = try status(cluster)
+        #expect(status.groups[1].inSync == 1)
+        #expect(status.groups[1].problems.contains { $0.hasPrefix("n\(behind + 1) lagging by") })
+        // A group without a majority cannot change its members.
+        #expect(!status.remedies.contains { $0.contains("skein node remove") })
+    }
+
     @Test func `a leader that cannot be asked is unknown, neither dead nor well`() throws {
         let cluster = try formed()
         let leader = try #require(cluster.leader())

@@ -9,6 +9,7 @@ internal import Replication
 internal import Routing
 internal import Sessions
 internal import Settings
+internal import Snapshotting
 
 /// The definition of health: every cause for which a cluster is not healthy, as far as one node can see it.
 ///
@@ -76,17 +77,19 @@ struct HealthReport {
         if !regions.isPolicyMet { found.append(.policyUnmet) }
         if !regions.atRisk.isEmpty { found.append(.regionAtRisk) }
         if lacksReadReplica(engine) { found.append(.readReplicasDegraded) }
-        let isFilling = engine.groups.replicas.ids.data.contains {
-            engine.groups.witnessLag(of: $0, engine.context)?.isCritical == true
-        }
-        if isFilling { found.append(.witnessLogFilling) }
         if hasLaggingFollower(engine) { found.append(.replicasLagging) }
         return found + ownWarnings(engine)
     }
 
-    /// The warnings that a node knows first-hand, and that do not follow from the state of the groups.
+    /// The warnings that a node knows first-hand, and that `ClusterStatus` cannot derive from the state of the groups.
     static func ownWarnings(_ engine: borrowing Engine) -> [Warning] {
         var found: [Warning] = []
+        // The leader usually notices first. The witness also knows its own limit, and what happened under earlier leaders.
+        let isFilling = engine.groups.replicas.ids.data.contains {
+            engine.groups.witnessLag(of: $0, engine.context)?.isCritical == true
+                || engine.groups.snapshots.groups[$0].isLogFilling == true
+        }
+        if isFilling { found.append(.witnessLogFilling) }
         if engine.context.map?.member(engine.context.id.raw)?.isDrained != true {
             if engine.context.capacity.onDisk != .ample
                 || engine.context.diagnostics.host.isDiskNearlyFull

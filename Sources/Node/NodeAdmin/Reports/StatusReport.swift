@@ -236,6 +236,9 @@ enum StatusReport {
             $0.isCritical ? $0.node : nil
         }
         let unapplied = commit - min(commit, engine.groups.replicas[group].state.applied)
+        let witnessFirst =
+            engine.groups.replicas[group].isWitness
+            ? engine.groups.replicas[group].core.log.firstIndex : 0
         return Line(
             texts: [
                 ("kind", "replica"), ("state", state), ("voters", list(members.voters.map(\.raw))),
@@ -248,6 +251,7 @@ enum StatusReport {
                 ("commit", Int(clamping: commit)), ("unapplied", Int(clamping: unapplied)),
                 ("leads", leads ? 1 : 0), ("fills-witness", Int(fillsWitness?.raw ?? 0)),
                 ("leader", Int(engine.groups.replicas[group].core.leader?.raw ?? 0)),
+                ("witness-first", Int(clamping: witnessFirst)),
             ])
     }
 
