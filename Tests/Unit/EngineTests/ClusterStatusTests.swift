@@ -11,6 +11,13 @@ import Testing
 @testable import NodeCore
 
 extension EngineCluster {
+    /// What `skein status` concludes from the replies of the running nodes, apart from `hidden`.
+    func status(without hidden: Int? = nil) throws -> ClusterStatus {
+        let asked = nodes.filter { $0.process != nil && !$0.isPaused && $0.index != hidden }
+        let replies = try asked.compactMap { NodeStatus(try table("SKEIN.STATUS", $0.index)) }
+        return try #require(ClusterStatus(replies))
+    }
+
     /// The reply to a command that lists maps, with numbers as text.
     func table(_ command: String, _ node: Int) throws -> [[String: String]] {
         let client = try open(node)
@@ -35,20 +42,10 @@ extension EngineCluster {
 
 /// The verdict of `skein status`, from the nodes' replies to SKEIN.STATUS.
 @Suite struct ClusterStatusTests {
-    private func status(_ cluster: EngineCluster, without hidden: Int? = nil) throws
-        -> ClusterStatus
-    {
-        let asked = cluster.nodes.filter { $0.process != nil && !$0.isPaused && $0.index != hidden }
-        let replies = try asked.compactMap {
-            NodeStatus(try cluster.table("SKEIN.STATUS", $0.index))
-        }
-        return try #require(ClusterStatus(replies))
-    }
-
     private func formed(nodes: Int = 3) throws -> EngineCluster {
         let cluster = try EngineCluster.formed(nodes: nodes) { $0.replicationFactor = nodes }
         cluster.run(milliseconds: 1000)
-        let verdict = try status(cluster).verdict
+        let verdict = try cluster.status().verdict
         try #require(verdict == .healthy)
         return cluster
     }
@@ -61,14 +58,14 @@ extension EngineCluster {
             if hasZones { $0.zone = $0.nodeName }
         }
         cluster.run(milliseconds: 1000)
-        let advice = try status(cluster).growth
+        let advice = try cluster.status().growth
         #expect(advice.contains("write throughput grows with 3 more nodes."))
         #expect(advice.hasSuffix("Add nodes to the zones that have fewest.") == hasZones)
     }
 
     @Test func `two dead nodes of five take exactly the groups that both hold`() throws {
         let (cluster, holders) = try EngineCluster.spread(groups: 8)
-        #expect(try status(cluster).isSafeToStopNode)
+        #expect(try cluster.status().isSafeToStopNode)
         let map = cluster.nodes[0].process!.engine.context.map!
         let dead = holders[..<2].map { UInt16($0 + 1) }
         let lost = map.groups.filter { group in
@@ -78,7 +75,7 @@ extension EngineCluster {
         // Also before any timeout has told the survivors.
         for pause in [5, 3000] {
             cluster.run(milliseconds: pause)
-            let status = try status(cluster)
+            let status = try cluster.status()
             #expect(status.verdict == .unavailable && !status.isSafeToStopNode)
             let down = status.groups.filter { $0.problems.first == "no majority" }
             #expect(down.map(\.number) == lost.map { Int($0.id) })
@@ -86,9 +83,9 @@ extension EngineCluster {
             #expect(down.first?.problems.dropFirst() == dead.map { "n\($0) down" }[...])
         }
         for node in holders[..<2] { try cluster.start(node) }
-        #expect(try status(cluster).verdict != .healthy)
+        #expect(try cluster.status().verdict != .healthy)
         cluster.run(milliseconds: 4000)
-        #expect(try status(cluster).isSafeToStopNode)
+        #expect(try cluster.status().isSafeToStopNode)
     }
 
     @Test func `it works without the system group, and does not believe a leader that is cut off`()
@@ -98,7 +95,7 @@ extension EngineCluster {
         let leader = try #require(cluster.leader())
         for node in cluster.nodes where node.index != leader { node.isPaused = true }
         cluster.run(milliseconds: 1500)
-        let status = try status(cluster)
+        let status = try cluster.status()
         #expect(status.groups.map(\.problems.first) == ["no majority", "no majority"])
         #expect(status.nodes.count { $0.state == "down" } == 2)
     }
@@ -107,12 +104,12 @@ extension EngineCluster {
         let cluster = try formed()
         let node = cluster.follower()
         try cluster.restartLoading(node)
-        let loading = try status(cluster)
+        let loading = try cluster.status()
         #expect(loading.verdict == .degraded && loading.nodes[node].state == "loading")
         #expect(loading.groups[1].problems == ["n\(node + 1) loading"])
         cluster.nodes[node].isSnapshotThreadStalled = false
         cluster.run(milliseconds: 1000)
-        #expect(try status(cluster).isSafeToStopNode)
+        #expect(try cluster.status().isSafeToStopNode)
     }
 
     @Test func `a follower that is alive but gets no entries degrades its group`() throws {
@@ -125,7 +122,7 @@ extension EngineCluster {
         for _ in 0..<100 {
             try #require(cluster.expect("+OK\r\n", to: "SET a 1\r\n", client) == nil)
         }
-        let status = try status(cluster)
+        let status = try cluster.status()
         #expect(status.verdict == .degraded && status.nodes.allSatisfy { $0.state == "up" })
         #expect(
             status.groups[1].inSync == 2
@@ -141,7 +138,7 @@ extension EngineCluster {
             try #require(cluster.expect("+OK\r\n", to: "SET a 1\r\n", client) == nil)
         }
         cluster.run(milliseconds: 1000)
-        #expect(try status(cluster).remedies.contains { $0.contains("skein node remove") })
+        #expect(try cluster.status().remedies.contains { $0.contains("skein node remove") })
 
         let current = try #require(cluster.nodes.indices.first { $0 != leader && $0 != behind })
         for node in cluster.nodes.indices where node != current && node != behind {
@@ -149,7 +146,7 @@ extension EngineCluster {
         }
         try cluster.start(behind)
         cluster.run(milliseconds: 3000)
-        let status = try status(cluster)
+        let status = try cluster.status()
         #expect(status.groups[1].inSync == 1)
         #expect(status.groups[1].problems.contains { $0.hasPrefix("n\(behind + 1) lagging by") })
         // A group without a majority cannot change its members.
@@ -159,7 +156,7 @@ extension EngineCluster {
     @Test func `a leader that cannot be asked is unknown, neither dead nor well`() throws {
         let cluster = try formed()
         let leader = try #require(cluster.leader())
-        let status = try status(cluster, without: leader)
+        let status = try cluster.status(without: leader)
         #expect(status.verdict == .degraded && status.nodes[leader].state == "unreachable")
         #expect(
             status.groups[1].leader == nil && status.groups[1].problems.first == "leader unknown")
@@ -168,6 +165,6 @@ extension EngineCluster {
     @Test(arguments: [1, 2]) func `a small cluster is healthy, but cannot spare a node`(nodes: Int)
         throws
     {
-        #expect(try !status(try formed(nodes: nodes)).isSafeToStopNode)
+        #expect(try !formed(nodes: nodes).status().isSafeToStopNode)
     }
 }

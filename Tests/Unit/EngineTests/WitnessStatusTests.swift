@@ -21,15 +21,8 @@ import Testing
             $0.walGrowthPercentage = 0
         }
         cluster.run(milliseconds: 5000)
-        try #require(try status(cluster).verdict == .healthy)
+        try #require(try cluster.status().verdict == .healthy)
         return cluster
-    }
-
-    private func status(_ cluster: EngineCluster) throws -> ClusterStatus {
-        let replies = try cluster.nodes.filter { $0.process != nil }.compactMap {
-            NodeStatus(try cluster.table("SKEIN.STATUS", $0.index))
-        }
-        return try #require(ClusterStatus(replies))
     }
 
     private func health(_ cluster: EngineCluster, _ node: Int) throws -> String {
@@ -66,17 +59,17 @@ import Testing
         let cluster = try formed(nodes: nodes)
         let (last, absent) = try leaveOneDataNode(cluster)
         try write(cluster, percent: 20)
-        #expect(try !status(cluster).reasons.contains(filling))
+        #expect(try !cluster.status().reasons.contains(filling))
         try write(cluster, percent: 40)
         try #require(!hasDroppedEntries(cluster))
         #expect(try health(cluster, last).contains(filling))
-        let warned = try status(cluster)
+        let warned = try cluster.status()
         #expect(warned.reasons == [filling])
         #expect(warned.remedies.contains { $0.hasPrefix("\(filling) on n\(last + 1)") })
 
         for node in absent { try cluster.start(node) }
         cluster.run(milliseconds: 5000)
-        #expect(try status(cluster).verdict == .healthy)
+        #expect(try cluster.status().verdict == .healthy)
     }
 
     /// The leader measures against its own limit, and only from its election on.
@@ -94,11 +87,11 @@ import Testing
         try cluster.start(last)
         // Long enough for an idle group to quiesce.
         cluster.run(milliseconds: 20_000)
-        #expect(try status(cluster).reasons == [filling])
+        #expect(try cluster.status().reasons == [filling])
 
         try cluster.start(absent[0])
         cluster.run(milliseconds: 5000)
-        #expect(try status(cluster).verdict == .healthy)
+        #expect(try cluster.status().verdict == .healthy)
     }
 
     @Test func `a witness that restarts warns again about the entries that it has dropped`() throws
@@ -117,7 +110,7 @@ import Testing
         cluster.stop(2)
         try cluster.start(2)
         cluster.run(milliseconds: 5000)
-        #expect(try status(cluster).reasons == [filling])
+        #expect(try cluster.status().reasons == [filling])
     }
 
     /// An empty directory may be a volume that was not mounted.
@@ -139,7 +132,7 @@ import Testing
         (cluster.nodes[last].disk, cluster.nodes[last].snapshots) = volume
         try cluster.start(last)
         cluster.run(milliseconds: 10_000)
-        #expect(try status(cluster).verdict == .healthy)
+        #expect(try cluster.status().verdict == .healthy)
         let client = try cluster.open(absent[0])
         #expect(cluster.expect(":1\r\n", to: "EXISTS a\r\n", client) == nil)
     }
@@ -158,7 +151,7 @@ import Testing
         // Two witnesses take turns to lead, so look at several moments.
         for _ in 0..<20 {
             cluster.run(milliseconds: 130)
-            let stuck = try status(cluster)
+            let stuck = try cluster.status()
             #expect(stuck.verdict == .unavailable && stuck.groups[1].inSync <= nodes / 2)
             #expect(stuck.groups[1].problems.first == "no up-to-date data node")
             #expect(!stuck.remedies.contains { $0.contains("skein node remove") })
