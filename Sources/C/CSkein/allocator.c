@@ -18,13 +18,18 @@ void skein_bound_free(void) {
 #endif
 }
 
+void skein_map_large_blocks(void) {
+#if defined(__GLIBC__)
+    mallopt(M_MMAP_THRESHOLD, 256 << 10);
+#endif
+}
+
 void skein_spare_addresses(void) {
 #if defined(__GLIBC__)
     if (!is_limited(RLIMIT_AS)) return;
     mallopt(M_ARENA_MAX, 1);
-    // A hole in the heap keeps its addresses, and a mapping returns them. By default only blocks above 32 MB are
-    // certain to be mapped.
-    mallopt(M_MMAP_THRESHOLD, 256 << 10);
+    // A hole in the heap keeps its addresses, and a mapping returns them.
+    skein_map_large_blocks();
 #endif
 }
 

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from ..harness import run, wait
+from ..harness import nodes, run, wait
 from ..harness.marks import slow
 from ..harness.resp import Error, info
 from ..harness.site import PRIVATE_MOUNTS
@@ -53,6 +53,20 @@ def test_damaged_chunk_manifest_and_identity(site):
     site.compare_with_latest(cluster)
     assert site.verify(code=1)["problems"] == [chunk + " is damaged"]
     assert site.listing()["damage"][0].startswith(chunk) and "damage" in site.status(cluster)["notice"]
+
+
+def test_archiver_returns_the_memory_of_a_verification(site):
+    cluster = site.primary("archive-verify-interval 1", count=1)
+    archiver, = helpers(cluster)
+    idle, megabyte = nodes.resident(archiver), 1 << 20
+    client = site.client(cluster.port)
+    for batch in range(60):
+        client.many([["SET", "%d:%d" % (batch, number), os.urandom(1000)] for number in range(1000)])
+    site.run("archive", "backup", "-p", cluster.port)
+    moment = time.time()
+    wait(lambda: write(site, cluster) or int(info(cluster.port, "archive")["archive_last_verified_time"]) > moment, "a verification", 60)
+    assert nodes.peak_resident(archiver) > idle + 60 * megabyte
+    wait(lambda: nodes.resident(archiver) < idle + 16 * megabyte, "the archiver has returned its memory")
 
 
 def test_requested_backup_and_fallback(site):

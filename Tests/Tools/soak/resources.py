@@ -28,6 +28,11 @@ def disk_bytes(directory):
     return total
 
 
+def is_verifying(pid):
+    """Whether an archiver is replaying the archive. The memory for that depends on the largest group, and is returned afterwards."""
+    return any("(verification) R" in path.read_text() for path in pathlib.Path("/proc/%d/task" % pid).glob("*/stat"))
+
+
 class Resources:
     """A series follows the veteran, its front end, or the largest of the processes of one kind that come and go. Each process's
     own samples are in samples.tsv."""
@@ -48,7 +53,8 @@ class Resources:
                     role = pathlib.Path("/proc/%d/cmdline" % pid).read_text().split("\0")[1]
                     name = {"etcd": "etcd front end of " + owner, "archive": "archiver"}.get(role, owner)
                     self.cpu_seconds[pid] = nodes.cpu_seconds(pid)
-                    yield name, "%s/%d" % (node.name, pid), "memory MB", nodes.resident(pid) / MB
+                    if not is_verifying(pid):
+                        yield name, "%s/%d" % (node.name, pid), "memory MB", nodes.resident(pid) / MB
                     yield name, "%s/%d" % (node.name, pid), "descriptors", len(os.listdir("/proc/%d/fd" % pid))
 
     def sample(self):

@@ -34,6 +34,10 @@ static inline void skein_prefetch(const void *address) { __builtin_prefetch(addr
 /// (50 ms at once with 300,000 dropped keys, against 0.75 ms).
 void skein_bound_free(void);
 
+/// Gives each block of 256 KiB or more its own mapping, which `free` returns to the system. By default, glibc raises that
+/// threshold to as much as 32 MiB, and then keeps up to 64 MiB of free memory for each thread.
+void skein_map_large_blocks(void);
+
 /// Under an address limit (`ulimit -v`), makes all threads share one heap. Otherwise glibc reserves 64 MiB
 /// of addresses at each thread's first allocation, whenever that comes. Call it before any thread starts.
 void skein_spare_addresses(void);

@@ -1,6 +1,7 @@
 internal import ArchiveFormat
 internal import Archiver
 import ArgumentParser
+internal import CSkein
 internal import DataFiles
 import Glibc
 internal import ObjectStorage
@@ -40,6 +41,8 @@ struct ArchiveRun: ParsableCommand {
 
     func run() throws {
         if endWithInput { try exitAtEndOfInput() }
+        // The archiver shares a node's machine, and needs much memory only for moments, so it must not keep what it has freed.
+        skein_map_large_blocks()
         let schedule = Archiver.Schedule(
             baseMilliseconds: Int64(baseInterval) * 1000,
             verifyMilliseconds: Int64(verifyInterval) * 1000,
@@ -54,6 +57,7 @@ struct ArchiveRun: ParsableCommand {
             verify: { archive in
                 // On Linux this affects only the calling thread.
                 yieldToOthers()
+                defer { skein_release_memory() }
                 return try ArchiveVerify.replay(archive, newestOnly: true).problems
             })
         if isInDataDirectory {
