@@ -115,13 +115,8 @@ extension ClusterAdmin {
     /// What the cluster would lose by `removeNode`, and what to do instead; nil if other nodes take the node's place. It changes
     /// nothing.
     public func risk(ofRemoving name: String) async throws -> (loss: String, remedy: String)? {
-        let found = try await node(name)
-        return await risk(ofRemoving: found, try await memberStatus())
-    }
-
-    private func risk(ofRemoving node: NodeLine, _ own: NodeStatus) async -> (
-        loss: String, remedy: String
-    )? {
+        let node = try await node(name)
+        let own = try await memberStatus()
         // Only a witness lets a majority outlive the last current copy. Asking all nodes is slow while one is frozen.
         if own.members.contains(where: { $0.flags.contains("witness") }),
             let group = try? await status().groups.first(where: { group in
@@ -137,7 +132,7 @@ extension ClusterAdmin {
         return own.risk(ofRemoving: node).map { ($0, "Add a node first") }
     }
 
-    /// Removes a node from every group and from the cluster, dead or alive.
+    /// Removes a node from every group and from the cluster, dead or alive. It does not check `risk(ofRemoving:)`.
     public func removeNode(_ name: String) async throws -> ClusterChange {
         let found = try await node(name)
         let own = try await memberStatus()
@@ -146,11 +141,10 @@ extension ClusterAdmin {
             found.link == "myself"
             ? own.members.first { $0.isHeard && $0.number != own.number } : nil
         let held = own.groupCount(on: found.number)
-        let warning = await risk(ofRemoving: found, own)?.loss
         _ = try await link.call(["SKEIN.FORGET", found.id])
         let result = ClusterChange.Progress(
             result: "\(found.name) (\(found.number)) is no longer a member")
-        return ClusterChange(title: "remove \(found.name)", warning: warning) {
+        return ClusterChange(title: "remove \(found.name)") {
             let status: NodeStatus
             do {
                 if let observer {

@@ -137,7 +137,13 @@ struct AdminRoutes: Sendable {
             let body = try await call.body(NewNode.self, fields: ["address", "cluster_port"])
             return try await call.admin.addNode(body.address, clusterPort: body.cluster_port)
         }
-        change(.delete, "nodes/{node}") { try await $0.admin.removeNode(try $0.parameter("node")) }
+        change(.delete, "nodes/{node}") { call in
+            let node = try call.parameter("node")
+            let risk = try await call.admin.risk(ofRemoving: node)
+            var removal = try await call.admin.removeNode(node)
+            removal.warning = risk?.loss
+            return removal
+        }
         change(.post, "nodes/{node}/drain") { try await $0.admin.drain(try $0.parameter("node")) }
         change(.delete, "nodes/{node}/drain") {
             try await $0.admin.drain(try $0.parameter("node"), undo: true)
