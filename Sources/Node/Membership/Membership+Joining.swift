@@ -142,21 +142,31 @@ extension Membership {
             }
             guard peers.links[index].submittedAt + .seconds(1) <= context.now.boot else { continue }
             guard let new = newcomer(hello, over: index, peers) else { continue }
+            if defersReplacement(of: hello.name, control.replicas, &peers, &context) { continue }
             let replaced = roster.staying(named: hello.name)?.id
-            if let replaced, let at = peers.index(of: replaced),
-                let group = Self.groupThatNeeds(replaced, control.replicas, context)
-            {
-                let reason =
-                    "its data directory is empty, and group \(group.raw) is unavailable without its former directory"
-                peers.noteRefusal(
-                    at, "replacement-deferred peer=\(new.name) reason=\"\(reason)\"", reason,
-                    &context)
-                continue
-            }
             peers.links[index].submitted(at: context.now.boot)
             submit(.add(new, replacing: replaced?.raw), &control, &peers, &context)
         }
         return isWaiting
+    }
+
+    /// Whether a group still needs a member with this name, which is then logged. A leaving member counts too, because its
+    /// peers stop dialing it once another node has its name.
+    private func defersReplacement(
+        of name: String, _ replicas: borrowing LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> Bool {
+        for member in roster.members where member.name == name {
+            guard let group = Self.groupThatNeeds(member.id, replicas, context) else { continue }
+            if let at = peers.index(of: member.id) {
+                let reason =
+                    "its data directory is empty, and group \(group.raw) is unavailable without its former directory"
+                peers.noteRefusal(
+                    at, "replacement-deferred peer=\(name) reason=\"\(reason)\"", reason, &context)
+            }
+            return true
+        }
+        return false
     }
 
     /// A data group in which the node may vote, and which does not serve without it; nil if there is none.

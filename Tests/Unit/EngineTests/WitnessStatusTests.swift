@@ -114,9 +114,10 @@ import Testing
     }
 
     /// An empty directory may be a volume that was not mounted.
-    @Test func `the last up-to-date node is not replaced when it starts on an empty directory`()
-        throws
-    {
+    @Test(arguments: [false, true])
+    func `the last up-to-date node is not replaced when it starts on an empty directory`(
+        isRemoved: Bool
+    ) throws {
         let cluster = try formed()
         let (last, absent) = try leaveOneDataNode(cluster)
         try write(cluster, percent: 300)
@@ -127,12 +128,20 @@ import Testing
         try cluster.start(last)
         cluster.run(milliseconds: 10_000)
         #expect(cluster.lines.contains { $0.contains("replacement-deferred") })
+        if isRemoved {
+            let admin = try cluster.open(absent[0])
+            for request in ["FORGET \(last + 1)", "MEET 10.0.0.\(last + 1) 7000 17000"] {
+                try #require(cluster.expect("+OK\r\n", to: "SKEIN.\(request)\r\n", admin) == nil)
+            }
+            cluster.run(milliseconds: 10_000)
+        }
+        #expect(!cluster.lines.contains { $0.contains("node-added") })
 
         cluster.stop(last)
         (cluster.nodes[last].disk, cluster.nodes[last].snapshots) = volume
         try cluster.start(last)
         cluster.run(milliseconds: 10_000)
-        #expect(try cluster.status().verdict == .healthy)
+        #expect(try isRemoved || cluster.status().verdict == .healthy)
         let client = try cluster.open(absent[0])
         #expect(cluster.expect(":1\r\n", to: "EXISTS a\r\n", client) == nil)
     }
