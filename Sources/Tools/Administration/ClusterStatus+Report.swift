@@ -99,7 +99,13 @@ extension ClusterStatus {
         }
         // An unavailable group cannot change its members, and the absent node may have the last copy of its keys.
         let mayRemove = verdict != .unavailable
-        lines += nodes.filter(\.needsAttention).compactMap { $0.remedy(mayRemove: mayRemove) }
+        lines += nodes.filter(\.needsAttention).compactMap { node in
+            let (name, number) = (node.member.name, node.member.number)
+            let isReplaced = nodes.contains { $0.member.name == name && $0.member.number > number }
+            return isReplaced && node.state == "down"
+                ? "\(name) (\(number)) has been replaced by a new node with the same name. It is listed until its groups have removed it"
+                : node.remedy(mayRemove: mayRemove)
+        }
         if groups.contains(where: \.lacksCurrentDataNode) {
             lines.append(
                 "only an absent data node has all acknowledged writes. Start it, and keep its data directory. If it is permanently lost, restore a backup, or use skein recover, which loses the writes that the other data nodes lack: see docs/operating/recovery.md"
@@ -184,7 +190,8 @@ extension ClusterStatus.Node {
         let name = member.name
         if state == "down", let occupantReason {
             return
-                "\(name) is running with another data directory, and says: \(occupantReason). If its own directory still exists, for example on a volume that is not mounted, restart it with that directory"
+                "\(name) is running with another data directory, and says: \(occupantReason). If the directory that it last used as a member still exists, for example on an unmounted volume or hidden by a mounted one, restart it with that directory"
+                + (mayRemove ? "" : ". It is not replaced while a group needs that directory")
         }
         let peers = (unheard + relayed).joined(separator: ", ")
         return switch state {

@@ -1,8 +1,11 @@
+import Administration
 import Bytes
 import Cluster
 import Directives
+import Groups
 import PeerProtocol
 import Raft
+import Replication
 import Settings
 import Testing
 
@@ -71,6 +74,39 @@ import Testing
         try cluster.start(target)
         cluster.run(milliseconds: 10_000)
         #expect(cluster.expect(":1\r\n", to: "EXISTS a\r\n", try cluster.open(source)) == nil)
+    }
+
+    @Test func `a node and its replacement never vote together in the system group`() throws {
+        let cluster = try formed(nodes: 3)
+        let follower = try #require((1...2).first { $0 != cluster.leader() })
+        func members() -> GroupMembers {
+            cluster.nodes[0].process!.engine.groups.replicas[.system].core.committedMembers
+        }
+        func replaceDisk() throws {
+            cluster.stop(follower)
+            cluster.wipe(follower)
+            try cluster.start(follower)
+        }
+        // Without its Raft messages to the new node, the data group cannot remove the former one.
+        cluster.replace = { frame, _, to in
+            frame[8] == PeerFrameKind.raft.rawValue && frame[9] == 1 && to == follower ? nil : frame
+        }
+        try replaceDisk()
+        try #require(cluster.run { members().isVoter(NodeID(4)) && !members().isJoint })
+        try #require(members().contains(NodeID(UInt16(follower + 1))))
+        #expect(members().voters.count == 3)
+
+        // With two of four votes, this machine would now take the majority with it.
+        cluster.stop(follower)
+        cluster.run(milliseconds: 3000)
+        let status = try cluster.status()
+        #expect(status.verdict == .degraded)
+        #expect(status.remedies.count { $0.contains("has been replaced") } == 1)
+        cluster.replace = nil
+        try cluster.start(follower)
+        try replaceDisk()
+        cluster.run(milliseconds: 20_000)
+        #expect(try cluster.status().verdict == .healthy)
     }
 
     @Test func `a replica that returns after a restart is not reported as lost`() throws {

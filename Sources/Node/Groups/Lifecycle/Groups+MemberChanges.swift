@@ -178,7 +178,9 @@ extension Groups {
             if !member.isLeaving {
                 learners.append(node)
             } else if members.contains(node), map.placesReplicas(on: node.raw) {
-                if members.voters.contains(node),
+                // One machine must not have two votes, or its failure could cost the majority.
+                let isReplaced = voters.contains { map.member($0.raw)?.name == member.name }
+                if members.voters.contains(node), !isReplaced,
                     !map.sharesMachine(node.raw, with: voters.map(\.raw))
                 {
                     voters.append(node)
