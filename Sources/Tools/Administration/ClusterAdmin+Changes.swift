@@ -117,6 +117,10 @@ extension ClusterAdmin {
     public func risk(ofRemoving name: String) async throws -> (loss: String, remedy: String)? {
         let node = try await node(name)
         let own = try await memberStatus()
+        let remedy = "Start it, follow docs/operating/recovery.md if it is lost"
+        if let group = own.groupWithoutMajority(awaiting: node) {
+            return ("group \(group) has no majority, and is waiting for \(node.name)", remedy)
+        }
         // Only a witness lets a majority outlive the last current copy. Asking all nodes is slow while one is frozen.
         if own.members.contains(where: { $0.flags.contains("witness") }),
             let group = try? await status().groups.first(where: { group in
@@ -126,7 +130,7 @@ extension ClusterAdmin {
         {
             return (
                 "\(node.name) may have the only copy of the latest writes to group \(group.number)",
-                "Start it, follow docs/operating/recovery.md if it is lost"
+                remedy
             )
         }
         return own.risk(ofRemoving: node).map { ($0, "Add a node first") }

@@ -18,6 +18,17 @@ extension NodeStatus {
         }
     }
 
+    /// A data group that has no majority, and in which the node votes but is down; nil if there is none. Such a group cannot
+    /// replace the node, however many other nodes are up.
+    func groupWithoutMajority(awaiting node: NodeLine) -> Int? {
+        let up = Set(members.filter(\.isHeard).map(\.number))
+        guard !up.contains(node.number) else { return nil }
+        return groups.first { group in
+            group.number > 0 && group.voters.contains(node.number)
+                && 2 * group.voters.count(where: up.contains) <= group.voters.count
+        }?.number
+    }
+
     /// What the cluster would lose with a node: copies of its keys, or fault tolerance. Nil if other nodes take its place.
     func risk(ofRemoving node: NodeLine) -> String? {
         if node.reading > 0, node.groups == 0 { return nil }

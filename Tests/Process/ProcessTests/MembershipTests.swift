@@ -207,6 +207,20 @@ extension ProcessTests {
             for node in cluster.nodes { #expect(!node.log.contains("liveness-refused")) }
         }
 
+        @Test func `removing a dead node that has the only copy of a group needs confirmation`()
+            throws
+        {
+            let cluster = try TestCluster.running(directives: ["replication-factor 1"])
+            let (holder, other) = (try #require(cluster.leader()), cluster.followers()[0])
+            holder.kill()
+            try #require(
+                eventually(within: .seconds(10)) {
+                    try tool("list", through: other).output.contains("down")
+                })
+            let refused = try tool("remove \(holder.name) --wait 1 </dev/null", through: other)
+            #expect(refused.output.contains("nothing was removed: group 1 has no majority"))
+        }
+
         @Test func `a leader that is forgotten under load logs it and stays out`() throws {
             let cluster = try TestCluster.running()
             let leader = try #require(cluster.leader())
