@@ -75,8 +75,12 @@ struct Node: ParsableCommand {
         var yes = false
 
         func run() throws {
-            if !yes, let risk = try member.administer({ try await $0.risk(ofRemoving: node) }) {
-                try confirm(risk.loss, remedy: risk.remedy)
+            if let risk = try member.administer({ try await $0.risk(ofRemoving: node) }) {
+                if yes {
+                    complain("warning: \(risk.loss)")
+                } else {
+                    try confirm(risk.loss, remedy: risk.remedy)
+                }
             }
             try member.administer { try await $0.removeNode(node).show(waiting: wait.count) }
         }

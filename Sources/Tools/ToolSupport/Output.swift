@@ -196,7 +196,6 @@ extension ClusterChange {
     ///
     /// - Parameter seconds: 0 to return at once.
     public func show(waiting seconds: Int) async throws {
-        if let warning { complain("warning: \(warning)") }
         guard seconds > 0 else {
             return Output.result(["change": .string(title), "complete": .bool(false)]) {
                 ["begun: \(title)"]
