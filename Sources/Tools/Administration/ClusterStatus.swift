@@ -67,6 +67,7 @@ public struct ClusterStatus: Sendable {
     }
 
     struct Voter: Sendable {
+        let number: Int
         let name, region: String
         /// Nil if it is up and in sync.
         let problem: String?
@@ -272,7 +273,7 @@ public struct ClusterStatus: Sendable {
 
     private func voter(_ node: Int, _ replicas: [Int: NodeStatus.Replica], leader: Int?) -> Voter {
         Voter(
-            name: name(of: node),
+            number: node, name: name(of: node),
             region: nodes.first { $0.member.number == node }?.member.region ?? "",
             problem: problem(of: node, replicas, leader: leader))
     }
@@ -319,7 +320,13 @@ public struct ClusterStatus: Sendable {
             let running = quorum.count { !["down", "outside"].contains(state(of: $0)) }
             if 2 * running <= quorum.count { return (.unavailable, "no majority") }
         }
-        if quorums.joined().contains(where: { state(of: $0) == "unreachable" }) {
+        // A leader that cannot be asked needs a majority of voters that follow it, or that cannot be asked either.
+        func mayFollowHiddenLeader(_ node: Int) -> Bool {
+            [node, replicas[node]?.leader ?? node].contains { state(of: $0) == "unreachable" }
+        }
+        if !quorums.isEmpty,
+            quorums.allSatisfy({ 2 * $0.count(where: mayFollowHiddenLeader) > $0.count })
+        {
             return (.degraded, "leader unknown")
         }
         let withKeys = quorums.joined().compactMap { replicas[$0] }.filter { $0.witnessFirst == 0 }

@@ -12,10 +12,12 @@ import Testing
 
 extension EngineCluster {
     /// What `skein status` concludes from the replies of the running nodes, apart from `hidden`.
-    func status(without hidden: Int? = nil) throws -> ClusterStatus {
+    func status(without hidden: Int? = nil, occupantReasons: [Int: String] = [:]) throws
+        -> ClusterStatus
+    {
         let asked = nodes.filter { $0.process != nil && !$0.isPaused && $0.index != hidden }
         let replies = try asked.compactMap { NodeStatus(try table("SKEIN.STATUS", $0.index)) }
-        return try #require(ClusterStatus(replies))
+        return try #require(ClusterStatus(replies, occupantReasons: occupantReasons))
     }
 
     /// The reply to a command that lists maps, with numbers as text.
@@ -160,6 +162,20 @@ extension EngineCluster {
         #expect(status.verdict == .degraded && status.nodes[leader].state == "unreachable")
         #expect(
             status.groups[1].leader == nil && status.groups[1].problems.first == "leader unknown")
+    }
+
+    @Test func `a node that cannot be asked is no leader if nobody follows it`() throws {
+        let cluster = try formed()
+        let leader = try #require(cluster.leader())
+        let replies = try (0..<3).filter { $0 != leader }.compactMap { node in
+            NodeStatus(
+                try cluster.table("SKEIN.STATUS", node).map {
+                    $0["kind"] == "replica" ? $0.merging(["leader": "0"]) { $1 } : $0
+                })
+        }
+        let status = try #require(ClusterStatus(replies))
+        #expect(status.nodes[leader].state == "unreachable")
+        #expect(status.verdict == .unavailable && status.groups[1].problems.first == "no leader")
     }
 
     @Test(arguments: [1, 2]) func `a small cluster is healthy, but cannot spare a node`(nodes: Int)
