@@ -202,6 +202,12 @@ public struct ClusterMap: Equatable, Sendable {
         members.last { $0.name == name }
     }
 
+    /// Whether a member is leaving, and a member that stays has its name.
+    public func isReplaced(_ id: UInt16) -> Bool {
+        guard let old = member(id), old.isLeaving else { return false }
+        return members.contains { $0.name == old.name && !$0.isLeaving }
+    }
+
     /// The member whose data directory has this store id.
     public func member(storeID: UInt64) -> Member? {
         members.first { $0.storeID == storeID }

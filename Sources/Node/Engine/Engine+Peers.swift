@@ -224,10 +224,11 @@ extension Engine {
     /// This node's id; 0 until a cluster has given it one.
     public var nodeID: NodeID { membership.id }
 
-    /// The current peers. They may change whenever `Outbox.arePeersNew` is set.
+    /// The peers that may be running. They may change whenever `Outbox.arePeersNew` is set.
     public var peerAddresses: [PeerAddress] {
-        peers.all.filter { !$0.isReplaced }.map {
-            PeerAddress(node: $0.id, name: $0.name, host: $0.host, port: $0.port)
+        peers.indices.filter { peers.isExpected($0) }.map {
+            let peer = peers[$0]
+            return PeerAddress(node: peer.id, name: peer.name, host: peer.host, port: peer.port)
         }
     }
 

@@ -73,9 +73,7 @@ extension Membership {
     {
         peers.links[index].hold(hello, isClaim: true)
         context.reconcile(at: context.now.boot)
-        guard status.expulsion == nil, let at = peers.index(of: NodeID(hello.node)),
-            !peers[at].isReplaced
-        else { return }
+        guard status.expulsion == nil, let at = peers.index(of: NodeID(hello.node)) else { return }
         peers.dial(at, at: context.now.boot)
     }
 

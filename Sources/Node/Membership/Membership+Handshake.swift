@@ -64,9 +64,7 @@ extension Membership {
         let isClaimed = !peers.links.claims(to: peer).isEmpty
         if isClaimed, !wasOpen { noteUnverified(at, &peers, &context) }
         // Do not dial when another link has replaced this one: the two would close each other forever.
-        if id < peer && peers[at].link == nil || isClaimed, status.expulsion == nil,
-            !peers[at].isReplaced
-        {
+        if id < peer && peers[at].link == nil || isClaimed, status.expulsion == nil {
             peers.dialAgain(at, now: context.now.boot)
         }
     }

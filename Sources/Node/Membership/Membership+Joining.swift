@@ -150,8 +150,8 @@ extension Membership {
         return isWaiting
     }
 
-    /// Whether a group still needs a member with this name, which is then logged. A leaving member counts too, because its
-    /// peers stop dialing it once another node has its name.
+    /// Whether a group still needs a member with this name, which is then logged. A leaving member counts too, because
+    /// a group cannot remove a voter that it needs.
     private func defersReplacement(
         of name: String, _ replicas: borrowing LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext

@@ -143,23 +143,22 @@ extension Membership {
             dismiss(at, &peers, &context)
         }
         for member in members where member.id != id {
-            let isReplaced =
-                member.isLeaving
-                && members.contains {
-                    $0.name == member.name && $0.id != member.id && !$0.isLeaving
-                }
+            let isShadowed = members.contains {
+                ($0.id > member.id || $0.id == id)
+                    && ($0.name, $0.host, $0.port) == (member.name, member.host, member.port)
+            }
             if let at = peers.index(of: member.id) {
-                peers.place(at, host: member.host, port: member.port, isReplaced: isReplaced)
+                peers.place(at, host: member.host, port: member.port, isShadowed: isShadowed)
                 continue
             }
             var peer = PeerState(
                 id: member.id, name: member.name, host: member.host, port: member.port,
                 now: context.now.boot)
-            peer.isReplaced = isReplaced
+            peer.isShadowed = isShadowed
             // Do not dial at once if the peer joined over a link that is still open.
             let dialAt =
                 hasApplicant(member.id, peers) ? context.now.boot + .seconds(1) : context.now.boot
-            peers.add(peer, dialAt: id < member.id && !isReplaced ? dialAt : nil)
+            peers.add(peer, dialAt: id < member.id ? dialAt : nil)
             orders.append(.addPeer(member.id))
         }
         context.liveness.setPeers(peers.all.map(\.id))

@@ -26,16 +26,16 @@ public struct ClusterView {
         /// Nil until it has been admitted once.
         public let hello: Hello?
         public let isLinked: Bool
-        /// Whether a newer node with the same name has taken over its address.
-        public let isReplaced: Bool
+        /// False while another member with the same name runs in its place.
+        public let isExpected: Bool
         public let space: LogSpace
 
-        public init(id: NodeID, hello: Hello?, isLinked: Bool, isReplaced: Bool, space: LogSpace) {
+        public init(id: NodeID, hello: Hello?, isLinked: Bool, isExpected: Bool, space: LogSpace) {
             self.id = id
             self.hello = hello
             self.space = space
             self.isLinked = isLinked
-            self.isReplaced = isReplaced
+            self.isExpected = isExpected
         }
     }
 

@@ -9,8 +9,10 @@ public struct PeerState {
     public let name: String
     public internal(set) var host: String
     public internal(set) var port: Int
-    /// A newer node of the same name uses its address.
-    public var isReplaced = false
+    /// A newer member, or this node, has the same name and address. Dials to that member find whichever of the two runs.
+    public var isShadowed = false
+    /// The member that replied at this peer's address, for as long as it stays linked. The map may spell its address differently.
+    var occupant: NodeID?
     /// When the link was lost, or when the peer was added if it has never had one.
     public internal(set) var unlinkedSince: Instant
     /// The admitted link.

@@ -7,7 +7,8 @@ public import Raft
 ///
 /// 1. Peers are listed by ascending id.
 /// 2. A peer has at most one admitted link that is not closing, and `PeerState.link` names it.
-/// 3. A peer that was replaced by another node is not dialed.
+/// 3. An address is not dialed while a peer with the same name is linked there: the new link would replace that peer's.
+/// 4. A shadowed peer is dialed only to verify a process that claims to be that peer.
 public struct Peers: ~Copyable {
     public private(set) var all: [PeerState] = []
     public var links = LinkTable()
@@ -46,6 +47,30 @@ public struct Peers: ~Copyable {
     /// Whether there is an admitted link to a node.
     public func isLinked(_ node: NodeID) -> Bool { links.index(to: node) != nil }
 
+    /// Whether a peer may be running. Of the members that share a name and an address, that is the one that is linked, or
+    /// else the newest.
+    public func isExpected(_ at: Int) -> Bool {
+        all[at].link != nil || !all[at].isShadowed && !isAddressTaken(at)
+    }
+
+    private func isAddressTaken(_ at: Int) -> Bool {
+        let peer = all[at]
+        return peer.occupant != nil
+            || all.contains {
+                $0.link != nil && $0.id != peer.id
+                    && ($0.name, $0.host, $0.port) == (peer.name, peer.host, peer.port)
+            }
+    }
+
+    private mutating func vacateAddress(of node: NodeID) {
+        for at in all.indices where all[at].occupant == node { all[at].occupant = nil }
+    }
+
+    /// Tells the host if a change of this peer's link may have changed `isExpected`.
+    private mutating func announceNamesakes(of at: Int) {
+        if all[at].isShadowed || all.count(where: { $0.name == all[at].name }) > 1 { announce() }
+    }
+
     /// - Parameter dialAt: nil if the peer dials this node.
     public mutating func add(_ peer: PeerState, dialAt: Instant?) {
         let at = all.firstIndex { $0.id >= peer.id } ?? all.endIndex
@@ -56,6 +81,7 @@ public struct Peers: ~Copyable {
     }
 
     public mutating func remove(_ at: Int) {
+        vacateAddress(of: all[at].id)
         all.remove(at: at)
         isSummaryStale = true
     }
@@ -67,20 +93,20 @@ public struct Peers: ~Copyable {
     }
 
     /// Sets a peer's address, as given by the cluster map or the configuration.
-    public mutating func place(_ at: Int, host: String, port: Int, isReplaced: Bool) {
+    public mutating func place(_ at: Int, host: String, port: Int, isShadowed: Bool) {
+        if (all[at].host, all[at].port) != (host, port) { all[at].occupant = nil }
         (all[at].host, all[at].port) = (host, port)
-        all[at].isReplaced = isReplaced
+        all[at].isShadowed = isShadowed
         isSummaryStale = true
-        if isReplaced { all[at].dialAt = nil }
     }
 
     /// The peers, for `ClusterView`.
     public mutating func takeSummaries() -> [ClusterView.Peer] {
         isSummaryStale = false
-        return all.map {
+        return all.indices.map {
             ClusterView.Peer(
-                id: $0.id, hello: $0.hello, isLinked: $0.link != nil, isReplaced: $0.isReplaced,
-                space: $0.space)
+                id: all[$0].id, hello: all[$0].hello, isLinked: all[$0].link != nil,
+                isExpected: isExpected($0), space: all[$0].space)
         }
     }
 
@@ -102,7 +128,6 @@ public struct Peers: ~Copyable {
 
     /// Schedules a dial. It is skipped if the peer has a link by then, unless another link claims to be the peer.
     public mutating func dial(_ at: Int, at moment: Instant) {
-        invariant(!all[at].isReplaced, "a replaced peer is dialed")
         all[at].dialAt = moment
     }
 
@@ -120,7 +145,13 @@ public struct Peers: ~Copyable {
         for at in all.indices {
             guard let dialAt = all[at].dialAt, dialAt <= now else { continue }
             all[at].dialAt = nil
-            guard all[at].link == nil || !links.claims(to: all[at].id).isEmpty else { continue }
+            let isClaimed = !links.claims(to: all[at].id).isEmpty
+            guard all[at].link == nil || isClaimed else { continue }
+            guard !isAddressTaken(at), !all[at].isShadowed || isClaimed else {
+                // The other member may stop, move or be removed.
+                all[at].dialAt = now + PeerState.backoffMax
+                continue
+            }
             outbox.dials.append(Dial(peer: all[at].id, host: all[at].host, port: all[at].port))
         }
     }
@@ -132,7 +163,7 @@ public struct Peers: ~Copyable {
     {
         var isMissing = false
         for at in all.indices
-        where all[at].id < own && !all[at].isReplaced && !isLinked(all[at].id) {
+        where all[at].id < own && !isLinked(all[at].id) && isExpected(at) {
             isMissing = true
             let since = max(all[at].unlinkedSince, all[at].lookedForAt)
             guard since + timeout <= now else { continue }
@@ -163,6 +194,11 @@ public struct Peers: ~Copyable {
         all[at].hello = hello
         all[at].link = links[index].id
         links[index].admit(peer, in: hello.region)
+        if let dialed = links[index].dialed.flatMap({ self.index(of: $0) }) {
+            all[dialed].occupant = dialed == at ? nil : peer
+            if dialed != at { dial(dialed, at: links[index].openedAt) }
+        }
+        announceNamesakes(of: at)
         isSummaryStale = true
     }
 
@@ -193,6 +229,8 @@ public struct Peers: ~Copyable {
         guard all[at].link == link else { return false }
         all[at].link = nil
         all[at].unlinkedSince = now
+        vacateAddress(of: all[at].id)
+        announceNamesakes(of: at)
         isSummaryStale = true
         return true
     }
@@ -294,7 +332,6 @@ public struct Peers: ~Copyable {
         for at in all.indices {
             let peer = all[at]
             invariant(at == 0 || all[at - 1].id < peer.id, "the peers are out of order")
-            invariant(!peer.isReplaced || peer.dialAt == nil, "a replaced peer is to be dialed")
             invariant(
                 (PeerState.backoffMin...PeerState.backoffMax).contains(peer.backoff),
                 "peer \(peer.id) is dialed too often or too rarely")

@@ -54,7 +54,7 @@ extension MessageBus {
 
     /// Whether a peer has sent all its subscriptions.
     private func hasInformed(_ peer: ClusterView.Peer) -> Bool {
-        peer.isReplaced || stream(to: peer.id)?.isInformed ?? false
+        !peer.isExpected || stream(to: peer.id)?.isInformed ?? false
     }
 
     /// Publishes the held messages once all live peers have sent their subscriptions, after `publishedTimeout`, or when

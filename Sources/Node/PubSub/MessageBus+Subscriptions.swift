@@ -77,7 +77,7 @@ extension MessageBus {
     /// The last mark that all other live nodes have seen.
     private func markSeenByAll(_ context: borrowing NodeContext) -> UInt64 {
         var mark = pubsub.lastMark
-        for peer in context.cluster.peers where !peer.isReplaced {
+        for peer in context.cluster.peers where peer.isExpected {
             let seen = stream(to: peer.id)?.seen
             if seen != pubsub.lastMark, context.liveness.isUp(peer.id, now: context.now.boot) {
                 mark = min(mark, seen ?? 0)

@@ -63,6 +63,10 @@ public struct ClusterAdmin: Sendable {
                     replies.append(reply)
                 } else if !reply.reason.isEmpty {
                     occupantReasons[member.number] = reply.reason
+                } else if reply.cluster == first.cluster,
+                    reply.name(of: reply.number) == member.name
+                {
+                    occupantReasons[member.number] = "its node id is \(reply.number)"
                 }
             }
             let newest = replies.max { $0.mapVersion < $1.mapVersion }

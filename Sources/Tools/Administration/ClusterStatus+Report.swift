@@ -99,12 +99,8 @@ extension ClusterStatus {
         }
         // An unavailable group cannot change its members, and the absent node may have the last copy of its keys.
         let mayRemove = verdict != .unavailable
-        lines += nodes.filter(\.needsAttention).compactMap { node in
-            let (name, number) = (node.member.name, node.member.number)
-            let isReplaced = nodes.contains { $0.member.name == name && $0.member.number > number }
-            return isReplaced && node.state == "down"
-                ? "\(name) (\(number)) has been replaced by a new node with the same name. It is listed until its groups have removed it"
-                : node.remedy(mayRemove: mayRemove)
+        lines += nodes.filter(\.needsAttention).compactMap {
+            remedy(forNamesake: $0) ?? $0.remedy(mayRemove: mayRemove)
         }
         if groups.contains(where: \.lacksCurrentDataNode) {
             lines.append(
@@ -156,6 +152,35 @@ extension ClusterStatus {
             "commands wait for the cluster clock. Start the missing nodes, and check their clocks"
         default: "see the node's log"
         }
+    }
+
+    /// Why a node is down, if that has to do with another member of the same name.
+    private func remedy(forNamesake node: Node) -> String? {
+        guard node.state == "down" else { return nil }
+        let (name, number) = (node.member.name, node.member.number)
+        let others = nodes.filter { $0.member.name == name && $0.member.number != number }
+        func groups(of voter: Int) -> [Group] {
+            self.groups.filter { $0.quorums.joined().contains { $0.number == voter } }
+        }
+        if let new = others.last(where: { $0.member.number > number }) {
+            let fact = "\(name) (\(number)) has been replaced by a new node with the same name."
+            guard groups(of: number).contains(where: { $0.verdict == .unavailable }) else {
+                return "\(fact) It is listed until its groups have removed it"
+            }
+            let isNewNeeded =
+                new.state != "down" && node.occupantReason != nil
+                && groups(of: new.member.number).contains {
+                    $0.verdict != .unavailable && !$0.toleratesFailure
+                }
+            return isNewNeeded
+                ? "\(fact) An unavailable group still needs it, but other groups need the new node, so do not stop that one. To run both, see docs/operating/scaling.md#bringing-back-the-old-directory"
+                : "\(fact) An unavailable group still needs it: if its former data directory exists, start \(name) with that directory, at its former address"
+        }
+        guard node.occupantReason != nil, others.contains(where: { $0.state != "down" }) else {
+            return nil
+        }
+        return
+            "\(name) (\(number)) is down because \(name) is running with its former data directory. When the other nodes are up and in sync, restart \(name) with the newer directory or with an empty one"
     }
 
     /// The groups that are not healthy or have a notice, the worst first.

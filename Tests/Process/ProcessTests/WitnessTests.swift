@@ -62,6 +62,58 @@ extension ProcessTests {
             #expect(removed.code == 0, "\(removed.output)")
         }
 
+        @Test(arguments: [0, 2])
+        func `a replaced node serves again when its data directory returns`(position: Int) throws {
+            let cluster = try TestCluster(directives: ["replication-factor 3"])
+            let (old, other) = (cluster.nodes[position], cluster.nodes[2 - position])
+            let witness = cluster.nodes[1]
+            try witness.start("--witness", "yes")
+            try cluster.start()
+            func status() throws -> String { try shell("\(tool) status -p \(witness.port)").output }
+            func witnessLogs(_ event: String) -> Bool {
+                eventually(within: .seconds(20)) { witness.log.contains(event) }
+            }
+            let empty = old.folder.appending(path: "empty")
+            try FileManager.default.createDirectory(at: empty, withIntermediateDirectories: true)
+
+            // The new node is added while it is frozen, so it never catches up, and the group keeps the old one.
+            old.kill()
+            other.kill()
+            try old.start("--dir", empty.path)
+            try #require(witnessLogs("replacement-deferred"))
+            old.signal(SIGSTOP)
+            try other.start()
+            try #require(witnessLogs("node-added"))
+            old.kill()
+            try #require(
+                eventually(within: .seconds(20)) {
+                    try other.client().call("SET", "key", "value").string == "OK"
+                })
+            other.kill()
+            try #require(
+                eventually(within: .seconds(20)) {
+                    try status().contains("start \(old.name) with that directory")
+                })
+
+            try old.start()
+            try #require(eventually(within: .seconds(30)) { try cluster.acceptsWrites(old) })
+            // Dials to the new node's address must not disturb the links.
+            let mark = witness.log.count
+            for _ in 0..<40 {
+                try #require(try witness.client().call("GET", "key").string == "value")
+                usleep(100_000)
+            }
+            #expect(!witness.log.dropFirst(mark).contains("peer-connected"))
+            #expect(try status().contains("running with its former data directory"))
+
+            try other.start()
+            try #require(eventually(within: .seconds(20)) { try cluster.acceptsWrites(other) })
+            old.kill()
+            try old.start("--dir", empty.path)
+            #expect(try shell("\(tool) status --wait --timeout 60 -p \(other.port)").code == 0)
+            #expect(try old.client().call("GET", "key").string == "value")
+        }
+
         @Test func `a witness passes on a write, and is never taken for a node with keys`() throws {
             let cluster = try TestCluster()
             let (first, second, witness) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])

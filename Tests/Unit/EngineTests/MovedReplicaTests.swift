@@ -109,6 +109,81 @@ import Testing
         #expect(try cluster.status().verdict == .healthy)
     }
 
+    enum Successor: CaseIterable { case atSameAddress, underHostName, elsewhere }
+
+    @Test(arguments: Successor.allCases, [1, 2])
+    func `a replaced node's directory restores its group's majority`(
+        successor: Successor, offset: Int
+    ) throws {
+        let cluster = try formed(nodes: 3)
+        let leader = try #require(cluster.leader())
+        let (old, survivor) = ((leader + offset) % 3, (leader + 3 - offset) % 3)
+        let (name, admin) = (cluster.nodes[old].name, try cluster.open(survivor))
+        #expect(cluster.expect("+OK\r\n", to: "SET a 1\r\n", admin) == nil)
+        cluster.run(milliseconds: 500)
+        cluster.stop(old)
+        let volume = (cluster.nodes[old].disk, cluster.nodes[old].snapshots)
+        // The data group cannot change its members before its leader fails.
+        cluster.replace = { frame, _, _ in
+            frame[8] == PeerFrameKind.raft.rawValue && frame[9] == 1 ? nil : frame
+        }
+        cluster.run(milliseconds: 3000)
+        let new = successor == .elsewhere ? try cluster.addNode(named: name) : old
+        if successor != .atSameAddress {
+            let host =
+                successor == .elsewhere ? cluster.nodes[new].host : cluster.nodes[new].hostName
+            for request in ["FORGET \(name)", "MEET \(host) 7000 17000"] {
+                try #require(cluster.expect("+OK\r\n", to: "SKEIN.\(request)\r\n", admin) == nil)
+                cluster.run(milliseconds: 200)
+            }
+        }
+        if new == old {
+            cluster.wipe(old)
+            try cluster.start(old)
+        }
+        try #require(cluster.run { cluster.nodes[new].id == NodeID(4) })
+        cluster.run(milliseconds: 1000)
+        cluster.stop(leader)
+        cluster.run(milliseconds: 3000)
+        let stuck = try cluster.status()
+        #expect(stuck.verdict == .unavailable)
+        #expect(stuck.remedies.contains { $0.contains("start \(name) with that directory") })
+
+        if new == old { cluster.stop(old) }
+        (cluster.nodes[old].disk, cluster.nodes[old].snapshots) = volume
+        try cluster.start(old)
+        cluster.run(milliseconds: 10_000)
+        // The links have settled, and every running node hears the others.
+        let connections = cluster.lines.count { $0.contains("peer-connected") }
+        cluster.run(milliseconds: 10_000)
+        #expect(cluster.lines.count { $0.contains("peer-connected") } == connections)
+        #expect(try !cluster.status().remedies.contains { $0.contains("no direct link") })
+
+        cluster.replace = nil
+        cluster.run(milliseconds: 5000)
+        #expect(cluster.expect(":2\r\n", to: "INCR a\r\n", try cluster.open(survivor)) == nil)
+    }
+
+    @Test func `status does not advise stopping a replacement that a group depends on`() throws {
+        let cluster = try EngineCluster.formed(groups: 2) { $0.replicationFactor = 3 }
+        cluster.stop(0)
+        cluster.run(milliseconds: 3000)
+        // Only the second group can exchange the old id for the new one.
+        cluster.replace = { frame, _, to in
+            frame[8] == PeerFrameKind.raft.rawValue && frame[9] == 1 && to == 0 ? nil : frame
+        }
+        cluster.wipe(0)
+        try cluster.start(0)
+        try #require(cluster.run { cluster.nodes[0].id == NodeID(4) })
+        cluster.run(milliseconds: 3000)
+        cluster.stop(1)
+        cluster.run(milliseconds: 3000)
+        let status = try cluster.status(occupantReasons: [1: "its node id is 4"])
+        try #require(status.groups.map(\.verdict) == [.degraded, .unavailable, .degraded])
+        #expect(status.remedies.contains { $0.contains("other groups need the new node") })
+        #expect(!status.remedies.contains { $0.contains("with that directory") })
+    }
+
     @Test func `a replica that returns after a restart is not reported as lost`() throws {
         let cluster = try formed()
         let client = try cluster.open(1)

@@ -37,9 +37,9 @@ import Testing
         #expect(next == 50)
     }
 
-    @Test func `a due peer is dialed once, and a replaced one never`() {
+    @Test func `a due peer is dialed once, and a shadowed one is not`() {
         var peers = Self.peers(4, 2, 3, dialAt: Self.start + .seconds(1))
-        peers.place(1, host: "h", port: 1, isReplaced: true)
+        peers.place(1, host: "h", port: 1, isShadowed: true)
         let dials = [0, 1, 2].map { dialed(&peers, at: Self.start + .seconds($0)) }
         #expect(dials == [[], [2, 4], []])
         peers.checkInvariants()

@@ -179,8 +179,7 @@ extension Groups {
                 learners.append(node)
             } else if members.contains(node), map.placesReplicas(on: node.raw) {
                 // One machine must not have two votes, or its failure could cost the majority.
-                let isReplaced = voters.contains { map.member($0.raw)?.name == member.name }
-                if members.voters.contains(node), !isReplaced,
+                if members.voters.contains(node), !map.isReplaced(node.raw),
                     !map.sharesMachine(node.raw, with: voters.map(\.raw))
                 {
                     voters.append(node)

@@ -316,7 +316,7 @@ extension Membership {
         }
         if let since = settings.pending[at].committedAt {
             let lagging = context.cluster.peers.filter {
-                !$0.isReplaced && $0.hello?.settingsVersion ?? 0 <= change.base
+                $0.isExpected && $0.hello?.settingsVersion ?? 0 <= change.base
             }.map(\.id)
             if now < since + context.liveness.scaled(EngineLimits.settingsTime),
                 lagging.contains(where: { context.reaches($0) })

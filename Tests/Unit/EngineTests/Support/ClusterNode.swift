@@ -54,6 +54,11 @@ final class ClusterNode {
     /// A founder's id is known before its engine reports it.
     var id: NodeID { process?.engine.nodeID ?? NodeID(UInt16(index + 1)) }
     var host: String { "10.0.0.\(index + 1)" }
+    /// Another spelling of `host`.
+    var hostName: String { "machine\(index + 1)" }
+    /// The peers that the server's liveness thread would accept.
+    private(set) var livenessPeers: [NodeID] = []
+    func reloadPeers() { livenessPeers = process?.engine.peerAddresses.map(\.node) ?? [] }
     var name: String { configuration.nodeName }
 
     /// - Throws: any error of `Engine.init` or of the disk's recovery.

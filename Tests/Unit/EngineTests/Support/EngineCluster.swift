@@ -211,7 +211,8 @@ final class EngineCluster {
     private func exchangeLiveness() {
         for a in nodes where !a.isPaused {
             for b in nodes where b !== a && !b.isPaused {
-                guard let asker = a.process?.liveness, let other = b.process?.liveness,
+                guard a.livenessPeers.contains(b.id), b.livenessPeers.contains(a.id),
+                    let asker = a.process?.liveness, let other = b.process?.liveness,
                     !isHeld(a.index, b.index), !isHeld(b.index, a.index),
                     let ping = asker.ping(to: b.id, now: now.boot),
                     let pong = other.receive(ping, now: now.boot, wall: now.wall + b.wallOffset)
@@ -286,6 +287,7 @@ final class EngineCluster {
         }
         for segment in process.engine.outbox.segmentsReleased { node.disk.remove(segment) }
         process.engine.outbox.segmentsReleased.removeAll()
+        if exchange(&process.engine.outbox.arePeersNew, with: false) { node.reloadPeers() }
         let dials = process.engine.outbox.dials
         process.engine.outbox.dials.removeAll()
         for dial in dials { connect(node, dial) }
@@ -328,7 +330,8 @@ final class EngineCluster {
     private func connect(_ node: ClusterNode, _ dial: Dial) {
         let link = LinkID(nextLink)
         nextLink += 1
-        guard let peer = nodes.firstIndex(where: { $0.host == dial.host }),
+        guard let peer = nodes.firstIndex(where: { [$0.host, $0.hostName].contains(dial.host) }),
+            peer != node.index,
             let other = nodes[peer].process, !isHeld(node.index, peer)
         else {
             node.process?.engine.linkClosed(link, dialed: dial.peer, now: now)
