@@ -218,7 +218,7 @@ extension ClusterStatus.Node {
                 "\(name) is running with another data directory, and says: \(occupantReason). If the directory that it last used as a member still exists, for example on an unmounted volume or hidden by a mounted one, restart it with that directory"
                 + (mayRemove ? "" : ". It is not replaced while a group needs that directory")
         }
-        let peers = (unheard + relayed).joined(separator: ", ")
+        let peers = (unheard + relayed.filter { !unheard.contains($0) }).joined(separator: ", ")
         return switch state {
         case "down" where !mayRemove: "\(name) is not responding. Start it"
         case "down":
