@@ -74,7 +74,12 @@ extension Membership {
         peers.links[index].hold(hello, isClaim: true)
         context.reconcile(at: context.now.boot)
         guard status.expulsion == nil, let at = peers.index(of: NodeID(hello.node)) else { return }
-        peers.dial(at, at: context.now.boot)
+        // If two members run at each other's addresses, each dial finds a claim that causes the next one.
+        if peers.links[index].dialed.flatMap({ peers.index(of: $0) }) == nil {
+            peers.dial(at, at: context.now.boot)
+        } else {
+            peers.dialAgain(at, now: context.now.boot)
+        }
     }
 
     /// Closes the claims to be the member that has sent `verified`.

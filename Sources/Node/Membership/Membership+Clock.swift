@@ -97,8 +97,11 @@ extension Membership {
             }
             newest = max(newest, replicas[group].state.context.keyspace.logTime - now.milliseconds)
         }
-        // Stopped read replicas must not keep the voters from starting.
-        let absent = context.cluster.observers.count { !context.reaches($0) }
+        // In the end, the voters that elected this leader must suffice, even if read replicas or replaced nodes are down.
+        let voters = replicas[.system].core.members.voters
+        let absent = peers.all.count {
+            mayGuess && !voters.contains($0.id) && !context.reaches($0.id)
+        }
         clusterClock.start(
             walls, of: max(walls.count, peers.count + 1 - absent), ahead: context.cluster.ahead,
             newest: newest,

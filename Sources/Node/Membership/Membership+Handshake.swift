@@ -138,6 +138,17 @@ extension Membership {
         }
     }
 
+    /// Sends a hello to each linked peer whose heartbeats have stopped.
+    ///
+    /// TCP notices that a machine has lost power only when it has something to deliver. An idle link would stay open forever,
+    /// and keep this node from dialing whatever runs at that address next. A frozen process keeps its link.
+    func probeIdleLinks(_ peers: inout Peers, _ context: borrowing NodeContext) {
+        for at in peers.indices where !context.liveness.isUp(peers[at].id, now: context.now.boot) {
+            guard let index = peers.links.index(to: peers[at].id) else { continue }
+            sendHello(index, &peers, context)
+        }
+    }
+
     /// Announces a new size of this node's disk. The smallest disk limits the size of groups, so they may now split or merge.
     public mutating func announceDiskSize(_ peers: inout Peers, _ context: borrowing NodeContext) {
         loads.mustPlan = true

@@ -4,6 +4,7 @@ public import NodeCore
 public import PeerProtocol
 public import Peers
 public import Raft
+internal import Replication
 internal import Settings
 
 /// The state of the host's work to prepare a single-node cluster for its first additional member.
@@ -149,6 +150,7 @@ public struct Membership: ~Copyable {
         context.cluster.mayLackEntries = logTrust.mayLackEntries
         context.cluster.adopt(roster.map)
         context.cluster.founders = roster.founders
+        if map == nil { context.cluster.quorum.planned = roster.founders }
         context.cluster.names = Dictionary(
             uniqueKeysWithValues: roster.members.map { ($0.id, $0.name) })
         context.cluster.loads = loads.reports
@@ -194,6 +196,11 @@ public struct Membership: ~Copyable {
     public mutating func endTurn(
         _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
+        if control.replicas.contains(.system) {
+            let leader = control.replicas[.system].core.leader
+            context.cluster.quorum.members = control.replicas[.system].core.members
+            context.cluster.quorum.isCurrent = leader.map { context.reaches($0) } ?? false
+        }
         if !context.access.isCurrent || context.access.confirmedAt + .seconds(1) <= context.now.boot
         {
             considerCurrency(&context)
@@ -208,6 +215,7 @@ public struct Membership: ~Copyable {
         _ control: inout LeaderControl, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         tellAwaited(now: context.now.boot, control.replicas, &peers, &context)
+        probeIdleLinks(&peers, context)
         considerIndexes(&control, &context)
         considerLeaderRegions(&control, peers, &context)
         considerPreference(&control, &peers, &context)

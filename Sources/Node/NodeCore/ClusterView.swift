@@ -69,9 +69,7 @@ public struct ClusterView {
     public private(set) var tenantGroups: [(id: GroupID, slots: SlotRange)] = []
     /// In a cluster with read replicas, the nodes that vote in no data group.
     public private(set) var nonVoters: Set<NodeID> = []
-    /// In a cluster with read replicas, several regions or more than six nodes, those that do not vote in the system group.
-    /// No majority includes them: one side of a partition can have most of the nodes, while the other changes the users.
-    public private(set) var observers: Set<NodeID> = []
+    public var quorum = SystemQuorum()
     /// The first voters of the system group.
     public var founders: [NodeID] = []
     /// The names of all members; before genesis, of the founders.
@@ -110,14 +108,9 @@ public struct ClusterView {
             uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
         tenantGroups = next.tenantGroups.map { (GroupID($0.id), $0.slots) }
         announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }
-        (nonVoters, observers) = ([], [])
-        let hasReaders = next.groups.contains { !$0.placement.readers.isEmpty }
-        let hasRegions = next.members.contains { $0.region != next.members[0].region }
-        if hasReaders || hasRegions || next.members.count > ClusterMap.systemVotersMax + 1 {
-            observers = Set(next.members.map { NodeID($0.id) })
-                .subtracting(next.systemVoters.map { NodeID($0) })
-        }
-        guard hasReaders else { return }
+        quorum.planned = next.systemVoters.map { NodeID($0) }
+        nonVoters = []
+        guard next.groups.contains(where: { !$0.placement.readers.isEmpty }) else { return }
         let voters = Set(next.groups.flatMap { $0.placement.voters + $0.placement.target })
         nonVoters = Set(next.members.filter { !voters.contains($0.id) }.map { NodeID($0.id) })
     }

@@ -126,16 +126,13 @@ public struct NodeContext: ~Copyable {
         Set((cluster.peers.map(\.id) + [id]).filter { reaches($0) })
     }
 
-    /// Whether this node and the peers that it reaches are a majority of the members, without `ClusterView.observers`.
+    /// Whether this node and the peers that it reaches are a majority of the system group's voters.
     public var reachesMajority: Bool {
-        cluster.peers.count { !cluster.observers.contains($0.id) && reaches($0.id) }
-            >= peersForMajority
-    }
-
-    /// How many peers other than observers this node needs for such a majority.
-    public var peersForMajority: Int {
-        (cluster.peers.count + 1 - cluster.observers.count) / 2
-            + (cluster.observers.contains(id) ? 1 : 0)
+        var isMajority = true
+        cluster.quorum.forEachSet { voters in
+            if 2 * voters.count(where: { reaches($0) }) <= voters.count { isMajority = false }
+        }
+        return isMajority
     }
 
     /// Whether this node would know of a change of the users that was made longer ago than `age`.

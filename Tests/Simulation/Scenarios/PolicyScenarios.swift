@@ -53,6 +53,14 @@ extension Scenario {
                 return options
             }, play: revokeInSmallerPart),
         Scenario(
+            "revocation-beside-drained-nodes",
+            "three of five nodes, two of which are drained, serve no revoked user",
+            options: {
+                var options = policyOptions("aaaaa", [:])
+                options.replaceAfterSeconds = 900
+                return options
+            }, play: revokeBesideDrainedNodes),
+        Scenario(
             "policy-towards-dead-nodes",
             "the system group keeps three voters if a new policy wants nodes that are down",
             options: {
@@ -121,7 +129,20 @@ extension Scenario {
 
     private static func revokeInSmallerPart(_ stage: Stage) throws(ScenarioError) {
         try stage.awaitSystemVoters(in: "aaaaa")
-        let links = [1, 4, 6, 7].flatMap { one in [2, 3, 5].flatMap { [(one, $0), ($0, one)] } }
+        try revoke(stage, separating: [1, 4, 6, 7], from: [2, 3, 5])
+    }
+
+    private static func revokeBesideDrainedNodes(_ stage: Stage) throws(ScenarioError) {
+        for node in ["2", "3"] { try stage.administer("SKEIN.DRAIN", node) }
+        try stage.awaitSystemVoters(in: "aaa")
+        stage.pass(.seconds(10))
+        try revoke(stage, separating: [1, 2, 3], from: [4, 5])
+    }
+
+    private static func revoke(_ stage: Stage, separating most: [Int], from rest: [Int])
+        throws(ScenarioError)
+    {
+        let links = most.flatMap { one in rest.flatMap { [(one, $0), ($0, one)] } }
         try revoke(stage) { for (from, to) in links { stage.block(from: from, to: to) } }
         for (from, to) in links { stage.unblock(from: from, to: to) }
     }

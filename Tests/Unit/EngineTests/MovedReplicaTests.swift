@@ -161,7 +161,109 @@ import Testing
 
         cluster.replace = nil
         cluster.run(milliseconds: 5000)
-        #expect(cluster.expect(":2\r\n", to: "INCR a\r\n", try cluster.open(survivor)) == nil)
+        // While it was isolated, the survivor closed the connections whose last command used a key.
+        #expect(cluster.isClosed(admin) == (successor == .atSameAddress))
+        let client = cluster.isClosed(admin) ? try cluster.open(survivor) : admin
+        #expect(cluster.expect(":2\r\n", to: "INCR a\r\n", client) == nil)
+    }
+
+    /// Replaces the disk of n3, and keeps the data group from removing the former id. Returns the former directory.
+    private func replaceHalfway(_ cluster: EngineCluster) throws -> (VirtualDisk, VirtualSnapshots)
+    {
+        cluster.stop(2)
+        let volume = (cluster.nodes[2].disk, cluster.nodes[2].snapshots)
+        cluster.run(milliseconds: 3000)
+        cluster.replace = { frame, _, to in
+            frame[8] == PeerFrameKind.raft.rawValue && frame[9] == 1 && to >= 2 ? nil : frame
+        }
+        cluster.wipe(2)
+        try cluster.start(2)
+        cluster.run(milliseconds: 5000)
+        try #require(cluster.nodes[0].process?.engine.context.map?.members.count == 4)
+        return volume
+    }
+
+    @Test func `two of three nodes serve after a restart while the third has two ids`() throws {
+        let cluster = try formed(nodes: 3) { $0.access.stalenessSeconds = 2 }
+        _ = try replaceHalfway(cluster)
+        for node in 0...2 { cluster.stop(node) }
+        for node in 0...1 { try cluster.start(node) }
+        cluster.run(milliseconds: 10_000)
+        #expect(cluster.expect(":1\r\n", to: "INCR a\r\n", try cluster.open(0)) == nil)
+    }
+
+    @Test func `a node and its replacement at each other's addresses are dialed with backoff`()
+        throws
+    {
+        let cluster = try formed(nodes: 3)
+        let volume = try replaceHalfway(cluster)
+        let spare = try cluster.addNode(named: "n3")
+        for node in [0, 1, 2, spare] { cluster.stop(node) }
+        let (old, new) = (cluster.nodes[2], cluster.nodes[spare])
+        (new.disk, new.snapshots) = (old.disk, old.snapshots)
+        (old.disk, old.snapshots) = volume
+        // The entry applies to the founder, whereas the node at this address is its replacement.
+        cluster.nodes[0].configuration.initialCluster[2] = InitialMember(
+            name: "n3", host: new.host, port: 17000)
+        for node in [0, 2, spare] { try cluster.start(node) }
+        cluster.run(milliseconds: 10_000)
+        let before = cluster.dials
+        cluster.run(milliseconds: 10_000)
+        #expect(cluster.dials - before < 150)
+    }
+
+    @Test func `a node that missed the cluster's growth does not count the former voters`() throws {
+        let cluster = try formed(nodes: 3) { $0.access.stalenessSeconds = 2 }
+        cluster.stop(2)
+        cluster.run(milliseconds: 3000)
+        let admin = try cluster.open(0)
+        for _ in 0..<2 {
+            let new = try cluster.addNode()
+            let host = cluster.nodes[new].host
+            try #require(
+                cluster.expect("+OK\r\n", to: "SKEIN.MEET \(host) 7000 17000\r\n", admin) == nil)
+            cluster.run(milliseconds: 8000)
+        }
+        // The other three nodes could now change the users.
+        for node in [0, 3, 4] { cluster.stop(node) }
+        cluster.run(milliseconds: 3000)
+        try cluster.start(2)
+        cluster.run(milliseconds: 6000)
+        try #require(cluster.nodes[2].process?.engine.context.map?.members.count == 5)
+        try #require(
+            cluster.nodes[2].process?.engine.context.cluster.quorum.members.voters.count == 3)
+        #expect(cluster.ask("PUBLISH a b\r\n", try cluster.open(2)).hasPrefix("-NOPERM"))
+    }
+
+    @Test func `the only voter waits for the other nodes' clocks after a restart`() throws {
+        let cluster = try EngineCluster(nodes: 3) { $0.replicationFactor = 1 }
+        cluster.run(milliseconds: 5000)
+        let requests = "SET a 1 EX 3600\r\nSKEIN.DRAIN 2\r\nSKEIN.DRAIN 3\r\n"
+        try #require(
+            cluster.expect("+OK\r\n+OK\r\n+OK\r\n", to: requests, try cluster.open(0)) == nil)
+        cluster.run(milliseconds: 10_000)
+        try #require(
+            cluster.nodes[0].process?.engine.context.cluster.quorum.members.voters.count == 1)
+        for node in 0...2 { cluster.stop(node) }
+        cluster.nodes[0].wallOffset = 7_200_000
+        try cluster.start(0)
+        cluster.run(milliseconds: 2000)
+        for node in 1...2 { try cluster.start(node) }
+        cluster.run(milliseconds: 10_000)
+        #expect(cluster.expect(":1\r\n", to: "EXISTS a\r\n", try cluster.open(0)) == nil)
+    }
+
+    @Test func `an idle link to a node that lost power is closed`() throws {
+        let cluster = try formed(nodes: 5)
+        // Leaders keep sending, so only the links between the others can be idle.
+        let idle = (0..<5).filter { $0 != cluster.leader(0) && $0 != cluster.leader(1) }
+        let (gone, id) = (idle[0], cluster.nodes[idle[0]].id)
+        cluster.run(milliseconds: 5000)
+        cluster.powerOff(gone)
+        cluster.run(milliseconds: 3000)
+        for node in cluster.nodes where node.index != gone {
+            #expect(node.process?.engine.context.cluster.isLinked(id) == false)
+        }
     }
 
     @Test func `status does not advise stopping a replacement that a group depends on`() throws {

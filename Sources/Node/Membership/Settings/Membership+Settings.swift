@@ -151,13 +151,15 @@ extension Membership {
         context.access.isCurrent = isCurrent
         guard isCurrent, context.reachesMajority else { return }
         // A peer counts as reached for a while after its last ping. That time must not extend `acl-max-staleness`.
-        let peers = context.cluster.peers.map(\.id).filter {
-            !context.cluster.observers.contains($0)
+        var confirmedAt = context.now.boot
+        context.cluster.quorum.forEachSet { voters in
+            let heard = voters.filter { context.reaches($0) }.compactMap {
+                $0 == id ? context.now.boot : context.liveness.lastHeard(from: $0)
+            }
+            let byMajority = heard.sorted(by: >).prefix(voters.count / 2 + 1).last
+            confirmedAt = min(confirmedAt, byMajority ?? confirmedAt)
         }
-        let heard = peers.filter { context.reaches($0) }
-            .compactMap { context.liveness.lastHeard(from: $0) }
-        let byMajority = heard.sorted(by: >).prefix(max(0, context.peersForMajority)).last
-        context.access.confirmedAt = min(context.now.boot, byMajority ?? context.now.boot)
+        context.access.confirmedAt = confirmedAt
     }
 
     // MARK: Passwords

@@ -42,6 +42,8 @@ final class EngineCluster {
         let dialed: NodeID
         /// Bytes in transit to each end.
         var pipes: [[UInt8]] = [[], []]
+        /// One end is gone. The other finds out only when it sends something.
+        var isHalfOpen = false
 
         init(link: LinkID, ends: [Int], dialed: NodeID) {
             self.link = link
@@ -385,6 +387,7 @@ final class EngineCluster {
     }
 
     private func moveBytes() {
+        for wire in wires where wire.isHalfOpen && wire.pipes != [[], []] { close(wire) }
         for wire in wires {
             for side in [0, 1] where !isHeld(wire.ends[1 - side], wire.ends[side]) {
                 deliver(wire, to: side)
@@ -444,6 +447,12 @@ final class EngineCluster {
     func stop(_ node: Int) {
         nodes[node].process = nil
         for wire in wires where wire.ends.contains(node) { close(wire) }
+    }
+
+    /// Kills the process without closing its connections, as a power failure does.
+    func powerOff(_ node: Int) {
+        nodes[node].process = nil
+        for wire in wires where wire.ends.contains(node) { wire.isHalfOpen = true }
     }
 
     func start(_ node: Int) throws {

@@ -1,0 +1,22 @@
+public import Raft
+
+/// The nodes of which this node must reach a majority, to know that the users cannot have changed without it.
+///
+/// They are the voters of the system group. One side of a partition can have most of the nodes, while the other side has most
+/// of the voters and changes the users.
+public struct SystemQuorum {
+    /// The members according to this node's replica of the system group.
+    public var members = GroupMembers(voters: [])
+    /// Whether a leader keeps that replica current.
+    public var isCurrent = false
+    /// The voters according to the map; before genesis, the founders. Peers pass the map on even without a leader, so it can
+    /// be newer than the replica.
+    public var planned: [NodeID] = []
+
+    /// Calls `body` with each set of voters in which a majority is needed.
+    public func forEachSet(_ body: ([NodeID]) -> Void) {
+        if !members.isUnknown { body(members.voters) }
+        if members.isJoint { body(members.outgoing) }
+        if !isCurrent || members.isUnknown, !planned.isEmpty { body(planned) }
+    }
+}
