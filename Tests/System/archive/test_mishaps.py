@@ -135,6 +135,8 @@ def test_clock_is_a_year_ahead_for_a_moment(site):
             last = site.listing()["backups"][-1]
             wait(lambda: client("INCR count") and site.listing()["backups"][-1] != last, "another base backup", 60)
     wait_until_archived(cluster)
+    # After a correction, the cluster clock stays up to 100 ms ahead of the wall clock, and so do the timestamps of the cuts.
+    time.sleep(0.2)
     with site.restored(time.time()) as (restored, _):
         assert (restored("GET count"), site.listing()["ranges"][0]["from"]) == (client("GET count"), first)
 

@@ -72,6 +72,9 @@ def test_kubernetes_and_patroni(site):
                 for misbehaviour in phase:
                     stack.enter_context(misbehaviour())
                 time.sleep(site.size(8, 25))
+                # How soon the tenant reaches a limit depends on the speed of the machine.
+                if greedy.running in phase:
+                    wait(lambda: greedy.refusals, "the greedy tenant is refused", 120)
             name = " and ".join(each.__name__ for each in phase)
             slowest[name], witness.longest = round(max(slowest.get(name, 0), witness.longest), 2), 0
             assert manager.poll() is None, manager.output()[-2000:]
