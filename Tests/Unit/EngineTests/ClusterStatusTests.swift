@@ -102,6 +102,20 @@ extension EngineCluster {
         #expect(status.nodes.count { $0.state == "down" } == 2)
     }
 
+    @Test func `a peer that is both relayed and unheard is named once`() throws {
+        let cluster = try formed()
+        cluster.hold(from: 0, to: 1)
+        cluster.run(milliseconds: 2000)
+        let replies = try (0..<3).compactMap { node in
+            var lines = try cluster.table("SKEIN.STATUS", node)
+            if node == 0 { lines[0]["relayed"] = "n2,n3" }
+            return NodeStatus(lines)
+        }
+        let remedies = try #require(ClusterStatus(replies)).remedies
+        #expect(remedies.contains { $0.hasPrefix("n2 has no direct link to n1.") })
+        #expect(remedies.contains { $0.hasPrefix("n1 has no direct link to n2, n3.") })
+    }
+
     @Test func `a loading node is not up`() throws {
         let cluster = try formed()
         let node = cluster.follower()

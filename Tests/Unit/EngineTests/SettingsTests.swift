@@ -1,4 +1,6 @@
 import Bytes
+import Cluster
+import NodeCore
 import Settings
 import Testing
 
@@ -39,6 +41,61 @@ import Testing
         #expect(acknowledged.count > 20)
         #expect(acknowledged.filter { !lists[0].contains($0) } == [])
         #expect(refused.filter { lists[0].contains($0) } == [])
+    }
+
+    /// Sends a change that needs three log entries, and returns when the client's node has applied the first.
+    private func beginLargeChange(_ client: EngineCluster.Client, _ cluster: EngineCluster) throws {
+        let patterns = ["a", "b", "c"].map { "~" + String(repeating: $0, count: 20_000) }
+        cluster.send(
+            command("ACL", "SETUSER", "app", patterns[0], patterns[1], patterns[2]), client)
+        try #require(
+            cluster.run {
+                let map = cluster.nodes[client.node].process?.engine.context.map
+                return map?.settings.values[ClusterSettings.usersDraftKey] != nil
+            })
+    }
+
+    /// The lengths of the patterns that `beginLargeChange` sets, on each node.
+    private func patternLengths(_ cluster: EngineCluster) throws -> [[Int]] {
+        try (0..<3).map { node in
+            let words = cluster.ask("ACL LIST\r\n", try cluster.open(node)).split(separator: " ")
+            return words.filter { $0.count > 100 }.map(\.count)
+        }
+    }
+
+    @Test(arguments: [false, true], 0..<3)
+    func `a large change of the users is atomic if a node fails halfway`(
+        isPartition: Bool, victim: Int
+    ) throws {
+        let cluster = try EngineCluster.formed()
+        cluster.run(milliseconds: 1000)
+        let client = try cluster.open(cluster.follower(0))
+        try beginLargeChange(client, cluster)
+        if isPartition { cluster.isolate(victim) } else { cluster.stop(victim) }
+        cluster.run(milliseconds: 8000)
+        #expect((cluster.output(client) == "+OK\r\n") == (victim != client.node))
+        if isPartition { cluster.heal() } else { try cluster.start(victim) }
+        cluster.run(milliseconds: 3000)
+
+        let expected = victim == client.node ? [] : [20_001, 20_001, 20_001]
+        #expect(try patternLengths(cluster) == [expected, expected, expected])
+        #expect(cluster.expect("+OK\r\n", to: "ACL SETUSER b\r\n", try cluster.open(victim)) == nil)
+    }
+
+    @Test func `a user who is revoked halfway cannot complete a large change`() throws {
+        let cluster = try EngineCluster.formed { $0.requestTimeout = .seconds(30) }
+        cluster.run(milliseconds: 1000)
+        let admin = try cluster.open(try #require(cluster.leader(0)))
+        let client = try cluster.open(cluster.follower(0))
+        let login = "ACL SETUSER ann on >pw +acl\r\nAUTH ann pw\r\n"
+        try #require(cluster.expect("+OK\r\n+OK\r\n", to: login, client) == nil)
+        try beginLargeChange(client, cluster)
+        cluster.isolate(client.node)
+        try #require(cluster.expect("+OK\r\n", to: "ACL SETUSER ann -acl\r\n", admin) == nil)
+        cluster.heal()
+        cluster.run(milliseconds: 3000)
+        #expect(cluster.output(client).hasPrefix("-NOPERM"))
+        #expect(try patternLengths(cluster) == [[], [], []])
     }
 
     @Test func `a node that restarts alone keeps its users`() throws {
