@@ -286,6 +286,21 @@ import Testing
         #expect(!status.remedies.contains { $0.contains("with that directory") })
     }
 
+    @Test func `a restarted replica serves no stale reads until it has replayed its log`() throws {
+        let cluster = try formed(nodes: 5)
+        try #require(cluster.expect("+OK\r\n", to: "SET a 1\r\n", try cluster.open(0)) == nil)
+        cluster.run(milliseconds: 2000)
+        // The system group has a majority, and so the cluster has a clock. The data group has none.
+        for node in 0..<5 { cluster.stop(node) }
+        for node in 2..<5 { try cluster.start(node) }
+        cluster.run(milliseconds: 8000)
+        try #require(cluster.nodes[2].process?.engine.context.clusterTime != nil)
+        let client = try cluster.open(2)
+        let reply = cluster.ask(
+            "SKEIN.CONSISTENCY EVENTUAL\r\nGET a\r\n", client, milliseconds: 5000)
+        #expect(reply.hasPrefix("+OK\r\n-CLUSTERDOWN"))
+    }
+
     @Test func `a replica that returns after a restart is not reported as lost`() throws {
         let cluster = try formed()
         let client = try cluster.open(1)

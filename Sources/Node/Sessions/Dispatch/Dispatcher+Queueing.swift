@@ -139,9 +139,7 @@ extension Dispatcher {
             return nil
         }
         // While a replica replays its log, its state is older than before the start.
-        if spec.traits.contains(.monotonic), !reads.hasReplayed(group, context.moment) {
-            return nil
-        }
+        guard reads.hasReplayed(group, context.moment) else { return nil }
         if case .bounded(let bound) = session.consistency.level,
             reads.replicas[group].isLocked(reading: request, spec, since: bound, context.moment)
         {
