@@ -260,7 +260,7 @@ extension Membership {
             }
             guard hello.cluster0 == 0, hello.cluster1 == 0 else {
                 return .refuse(
-                    "its data directory is that of a node that was removed from its cluster; empty it, and start the node with 'join yes'"
+                    "its data directory is that of a node that was removed from its cluster; empty it, and start the node with 'join yes' and without 'initial-cluster'"
                 )
             }
             let isMet = dialed.map { $0.raw >= ClusterMap.reservedNodes } ?? false
@@ -410,7 +410,7 @@ extension Membership {
     private mutating func considerWaiting(_ hello: Hello, _ context: inout NodeContext) {
         guard !context.configuration.join, !hello.admitted.isEmpty else { return }
         becomeMute(
-            "this node's data directory is empty, but \(hello.name) already belongs to a cluster: it waits to join again with a new node id",
+            "this node's data directory is empty, but its peer \(hello.name) already belongs to a cluster: this node waits to join again with a new node id",
             &context)
     }
 

@@ -300,7 +300,7 @@ extension Expulsion {
     var reason: String {
         switch self {
         case .removed:
-            "this node was removed from the cluster; to use it again, empty its data directory and start it with 'join yes'"
+            "this node was removed from the cluster; to use it again, empty its data directory, and start it with 'join yes' and without 'initial-cluster'"
         case .rolledBack:
             "this node's data directory is an old copy, so the node has forgotten later votes; empty it, and the node joins again with a new node id"
         }

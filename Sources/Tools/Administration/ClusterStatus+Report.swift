@@ -169,11 +169,14 @@ extension ClusterStatus {
             }
             let isNewNeeded =
                 new.state != "down" && node.occupantReason != nil
-                && groups(of: new.member.number).contains {
-                    $0.verdict != .unavailable && !$0.toleratesFailure
+                && groups(of: new.member.number).contains { group in
+                    // Halfway through exchanging the two ids, a group needs both.
+                    group.verdict == .unavailable
+                        ? groups(of: number).contains { $0.number == group.number }
+                        : !group.toleratesFailure
                 }
             return isNewNeeded
-                ? "\(fact) An unavailable group still needs it, but other groups need the new node, so do not stop that one. To run both, see docs/operating/scaling.md#bringing-back-the-old-directory"
+                ? "\(fact) An unavailable group still needs it, but the new node is needed too, so do not stop that one. To run both, see docs/operating/scaling.md#bringing-back-the-old-directory"
                 : "\(fact) An unavailable group still needs it: if its former data directory exists, start \(name) with that directory, at its former address"
         }
         guard node.occupantReason != nil, others.contains(where: { $0.state != "down" }) else {

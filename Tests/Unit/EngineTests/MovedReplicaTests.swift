@@ -282,8 +282,31 @@ import Testing
         cluster.run(milliseconds: 3000)
         let status = try cluster.status(occupantReasons: [1: "its node id is 4"])
         try #require(status.groups.map(\.verdict) == [.degraded, .unavailable, .degraded])
-        #expect(status.remedies.contains { $0.contains("other groups need the new node") })
+        #expect(status.remedies.contains { $0.contains("the new node is needed too") })
         #expect(!status.remedies.contains { $0.contains("with that directory") })
+    }
+
+    @Test func `status does not advise stopping a replacement during a joint change`() throws {
+        let cluster = try formed(nodes: 3)
+        let leader = try #require(cluster.leader(0))
+        let (old, other) = ((leader + 1) % 3, (leader + 2) % 3)
+        cluster.stop(old)
+        cluster.run(milliseconds: 3000)
+        // The data group keeps the former id, so that only the system group needs the new one.
+        cluster.replace = { frame, _, to in
+            frame[8] == PeerFrameKind.raft.rawValue && frame[9] == 1 && to == old ? nil : frame
+        }
+        cluster.wipe(old)
+        try cluster.start(old)
+        try #require(
+            cluster.run {
+                cluster.nodes[leader].process!.engine.groups.replicas[.system].core.members.isJoint
+            })
+        cluster.stop(other)
+        cluster.run(milliseconds: 3000)
+        let status = try cluster.status(occupantReasons: [old + 1: "its node id is 4"])
+        try #require(status.groups[0].verdict == .unavailable)
+        #expect(status.remedies.contains { $0.contains("the new node is needed too") })
     }
 
     @Test func `a restarted replica serves no stale reads until it has replayed its log`() throws {
