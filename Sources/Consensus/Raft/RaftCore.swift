@@ -128,7 +128,7 @@ public struct RaftCore: ~Copyable {
     var roundSeen: UInt64 = 0
     var replyOwed = false
     /// A probe is outstanding, or the link to the leader broke since its last message.
-    var doubtsLeader = false
+    public internal(set) var doubtsLeader = false
     /// When to ask a quiet leader whether it still leads.
     var probeAt = Instant.distantFuture
 

@@ -94,7 +94,7 @@ public struct Gatekeeper {
     /// When `expireUsers` is due, unless a majority confirms the users first.
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         let seconds = context.configuration.access.stalenessSeconds
-        let deadline = context.access.confirmedAt + .seconds(Int64(seconds))
+        let deadline = context.access.expiry(after: .seconds(Int64(seconds)))
         return seconds > 0 && deadline > context.now.boot ? deadline : .distantFuture
     }
 }

@@ -70,6 +70,11 @@ extension Membership {
         leadsTooMany = true
         guard let former else { return }
         loads.follow(from: former, to: next, now: context.now.boot)
+        // A peer that does not hear from the system group's leader would otherwise go on counting the former voters.
+        guard next.systemVoters != former.systemVoters else { return }
+        for at in peers.indices {
+            if let link = peers.links.index(to: peers[at].id) { tellMap(link, &peers) }
+        }
     }
 
     /// Adds the nodes that want to join, and dials members that should have dialed. Returns whether there is more to

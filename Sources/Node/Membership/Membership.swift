@@ -197,9 +197,7 @@ public struct Membership: ~Copyable {
         _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         if control.replicas.contains(.system) {
-            let leader = control.replicas[.system].core.leader
-            context.cluster.quorum.members = control.replicas[.system].core.members
-            context.cluster.quorum.isCurrent = leader.map { context.reaches($0) } ?? false
+            considerQuorum(control.replicas[.system].core, &context)
         }
         if !context.access.isCurrent || context.access.confirmedAt + .seconds(1) <= context.now.boot
         {

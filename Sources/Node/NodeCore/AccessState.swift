@@ -16,8 +16,16 @@ public struct AccessState {
     /// False from the start until this node has compared its settings with its peers', and while it knows of newer ones.
     /// Commands on keys wait meanwhile: a password may have been set while the node was down.
     public var isCurrent = false
-    /// When this node last heard from a majority of the members while `isCurrent`; at first, its start.
+    /// When this node last heard from a majority while `NodeContext.hasCurrentUsers`; at first, its start.
     public var confirmedAt: Instant
+    /// Whether a majority has confirmed the users since the start.
+    public var isConfirmed = false
+
+    /// When the users become stale, if their confirmation is valid for `age`. Users from the disk are of unknown age, so
+    /// they are valid only for as long as it takes to find a leader.
+    public func expiry(after age: Interval) -> Instant {
+        confirmedAt + (isConfirmed ? age : min(age, EngineLimits.leaderlessTime))
+    }
 }
 
 /// Secrets of the host. The engine's own random numbers follow from a 64-bit seed, and must not be used for any.

@@ -135,9 +135,14 @@ public struct NodeContext: ~Copyable {
         return isMajority
     }
 
+    /// Whether this node has the cluster's users, and would be told at once if they changed.
+    public var hasCurrentUsers: Bool {
+        access.isCurrent && now.boot < cluster.quorum.trustedUntil && reachesMajority
+    }
+
     /// Whether this node would know of a change of the users that was made longer ago than `age`.
     public func hasConfirmedUsers(within age: Interval) -> Bool {
-        now.boot < access.confirmedAt + age || access.isCurrent && reachesMajority
+        now.boot < access.expiry(after: age) || hasCurrentUsers
     }
 
     /// A member's port for clients; its `tls-port` if `secure` and it has one.

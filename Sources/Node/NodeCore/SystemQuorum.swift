@@ -1,3 +1,4 @@
+public import Bytes
 public import Raft
 
 /// The nodes of which this node must reach a majority, to know that the users cannot have changed without it.
@@ -7,11 +8,14 @@ public import Raft
 public struct SystemQuorum {
     /// The members according to this node's replica of the system group.
     public var members = GroupMembers(voters: [])
-    /// Whether a leader keeps that replica current.
+    /// Whether a leader keeps that replica current. The leader must have confirmed its role since it was last unreachable.
     public var isCurrent = false
-    /// The voters according to the map; before genesis, the founders. Peers pass the map on even without a leader, so it can
-    /// be newer than the replica.
+    /// The voters according to the map; before genesis, the founders. Peers pass the map on when they connect and when
+    /// these voters change, so it can be newer than the replica.
     public var planned: [NodeID] = []
+    /// Until when a majority of these voters confirms the users. Only a leader proves that the voters have not changed, so
+    /// this is `EngineLimits.leaderlessTime` after the replica was last current.
+    public var trustedUntil = Instant(nanoseconds: .min)
 
     /// Calls `body` with each set of voters in which a majority is needed.
     public func forEachSet(_ body: ([NodeID]) -> Void) {

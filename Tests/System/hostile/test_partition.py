@@ -70,3 +70,33 @@ def play(site):
 
 def test_served_through_a_relay(site):
     site.in_child(PRIVATE_NETWORK, play)
+
+
+def thaw_in_partition(site):
+    def stale_read():
+        client = connect(3)
+        client("AUTH", "app", "x")
+        client("SKEIN.CONSISTENCY", "EVENTUAL")
+        return client("GET", "k")
+
+    members = ",".join("n%d=127.0.0.1%d:%d" % (node, node, PORT + 10000) for node in NODES)
+    *_, frozen = [spawn_node(site.cleanup, site.dir, "n%d" % node, PORT, "--bind", "127.0.0.1%d" % node, "--initial-cluster", members,
+                             "--acl-max-staleness", "3") for node in NODES]
+    wait(lambda: connect(1)("ACL", "SETUSER", "app", "on", ">x", "~*", "+@all") == connect(1)("SET", "k", "v") == b"+OK", "cluster")
+    wait(lambda: stale_read() == b"$v", "a stale read")
+    frozen.send_signal(signal.SIGSTOP)
+    # The peers' next heartbeats wait in the sockets of the frozen node. It must not take them for new ones.
+    time.sleep(0.2)
+    firewall(*["ip saddr 127.0.0.1%d ip daddr 127.0.0.1%d drop" % pair for pair in [(1, 3), (3, 1), (2, 3), (3, 2)]])
+    wait(lambda: connect(1)("ACL", "SETUSER", "app", "-get") == b"+OK", "the revocation")
+    time.sleep(4)
+    frozen.send_signal(signal.SIGCONT)
+    for _ in range(20):
+        assert stale_read().startswith(b"-NOPERM")
+        time.sleep(0.05)
+    firewall()
+    wait(lambda: connect(3)("GET", "k") == b"$v", "the node to serve again")
+
+
+def test_thawed_node_does_not_serve_a_revoked_user(site):
+    site.in_child(PRIVATE_NETWORK, thaw_in_partition)

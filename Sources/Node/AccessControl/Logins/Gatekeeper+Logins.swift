@@ -17,7 +17,7 @@ extension Gatekeeper {
         _ login: inout Login, isNew: Bool = false, _ context: borrowing NodeContext
     ) {
         let user = context.access.users.anonymous
-        let isProvisional = user != nil && !(context.access.isCurrent && context.reachesMajority)
+        let isProvisional = user != nil && !context.hasCurrentUsers
         setUser(user, .nothing(isProvisional: isProvisional), of: &login, isNew: isNew, context)
     }
 

@@ -75,9 +75,7 @@ public struct Login {
                 Digest.sha256(Array($0.utf8)) == digest
             }
         }
-        if case .nothing(isProvisional: true) = proof, context.access.isCurrent,
-            context.reachesMajority
-        {
+        if case .nothing(isProvisional: true) = proof, context.hasCurrentUsers {
             proof = .nothing(isProvisional: false)
         }
         return true

@@ -131,8 +131,30 @@ extension Membership {
         sendHelloAgain(&peers, context)
     }
 
+    /// Updates `ClusterView.quorum` from this node's replica of the system group.
+    func considerQuorum(_ core: borrowing RaftCore, _ context: inout NodeContext) {
+        context.cluster.quorum.members = core.members
+        // A replica follows its former leader again as soon as that node is back, and only then asks whether it still leads.
+        // Its routine probes of a quiet leader are no reason for doubt.
+        let wasCurrent =
+            context.cluster.quorum.isCurrent && !context.hasJustResumed(now: context.now.boot)
+        let isConfirmed = wasCurrent || core.role == .leader || !core.doubtsLeader
+        let isCurrent = isConfirmed && core.leader.map { context.reaches($0) } == true
+        context.cluster.quorum.isCurrent = isCurrent
+        guard isCurrent else { return }
+        // Nothing can change without the only voter, however long that stalls.
+        context.cluster.quorum.trustedUntil =
+            core.members.voters.count == 1 && core.role == .leader && !core.members.isJoint
+            ? .distantFuture
+            : context.now.boot + EngineLimits.leaderlessTime + context.liveness.longestTimeout
+    }
+
     /// Updates `AccessState.isCurrent`.
     mutating func considerCurrency(_ context: inout NodeContext) {
+        // Replaying the WAL, or waiting to join, does not use up the time in which to find a leader.
+        if !identity.isStarted || settings.version == nil {
+            context.access.confirmedAt = context.now.boot
+        }
         guard let version = settings.version else { return }
         let linked = context.cluster.peers.filter(\.isLinked).compactMap(\.hello)
         let agreeing = linked.count { $0.settingsVersion <= version }
@@ -149,7 +171,7 @@ extension Membership {
         let isCurrent = settings.hasBeenCurrent && agreeing == linked.count
         if isCurrent, !context.access.isCurrent { orders.append(.settingsConfirmed) }
         context.access.isCurrent = isCurrent
-        guard isCurrent, context.reachesMajority else { return }
+        guard context.hasCurrentUsers else { return }
         // A peer counts as reached for a while after its last ping. That time must not extend `acl-max-staleness`.
         var confirmedAt = context.now.boot
         context.cluster.quorum.forEachSet { voters in
@@ -160,6 +182,7 @@ extension Membership {
             confirmedAt = min(confirmedAt, byMajority ?? confirmedAt)
         }
         context.access.confirmedAt = confirmedAt
+        context.access.isConfirmed = true
     }
 
     // MARK: Passwords
