@@ -51,7 +51,7 @@ extension Coordinator {
         for job in waiting { job.phase = .new }
         // Reads share their locks, and need no decision.
         for members in [waiting.filter(\.isReadOnly), waiting.filter { !$0.isReadOnly }] {
-            guard members.count > 1 else {
+            guard members.count > 1, !members.contains(where: \.isCancelled) else {
                 members.forEach(attempt)
                 continue
             }

@@ -16,6 +16,7 @@ extension Coordinator {
     private static let pauseMax: UInt64 = 32
 
     func attempt(_ job: Job) {
+        guard !job.isCancelled else { return finish(job, .error(Self.downError)) }
         guard job.unlockedAttemptsLeft == 0 else { return attemptUnlocked(job) }
         let gate = job.failures == 0 && isContended(job) ? knownLocks(of: job).prefix(1) : []
         // The decision releases the home's locks, a round before the others.

@@ -22,7 +22,7 @@ extension Coordinator {
         }
         job.wasUnlocked = true
         job.unlockedAttemptsLeft = Self.unlockedAttemptsMax
-        attemptUnlocked(job)
+        attempt(job)
     }
 
     /// Admits a job that needs locks, or queues it behind the newest one for each of its keys.

@@ -277,6 +277,18 @@ public final class Coordinator {
         pollAt = min(pollAt, environment.now + .milliseconds(5))
     }
 
+    /// Fails the jobs that are not decided yet with `downError`, at once or instead of their next attempt. Blocking commands
+    /// that have found nothing go on waiting.
+    public func cancelUndecided() {
+        for job in jobs.values.sorted(by: { $0.number < $1.number }) {
+            switch job.phase {
+            case .new, .gathering, .queued, .pausing: job.isCancelled = true
+            case .preparing: giveUp(job)
+            case .deciding, .committing, .popping, .waiting, .replied: break
+            }
+        }
+    }
+
     /// Ends pauses and waits, and the commands that have been running since `limit` or longer.
     public func tick(givingUpSince limit: Instant) {
         let now = environment.now

@@ -56,6 +56,8 @@ final class Job {
     var batched: [Job] = []
     /// For a batched job, its reply if the attempt commits.
     var committedReply: Reply?
+    /// It must not make another attempt: see `Coordinator.cancelUndecided`.
+    var isCancelled = false
     /// An attempt that it shared has failed.
     var runsAlone = false
     /// Attempts without locks that it may still make, and whether it has made any: see `Coordinator+Reads`.
@@ -161,7 +163,8 @@ final class Job {
 
     /// Whether it can share an attempt. Its own outcome must not depend on the attempt's, and it must be small.
     var mayShare: Bool {
-        !runsAlone && importID == 0 && !isBatch && waitsUntil == nil && mayBeUnlocked
+        !runsAlone && !isCancelled && importID == 0 && !isBatch && waitsUntil == nil
+            && mayBeUnlocked
             && mispredictions < Coordinator.mispredictionsMax
             && commands.reduce(0) { $1.words.reduce($0) { $0 + $1.count + 8 } } <= 64 << 10
     }

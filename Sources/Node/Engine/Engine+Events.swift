@@ -135,6 +135,7 @@ extension Engine {
             for group in groups.replicas.ids {
                 groups.replicas[group].mute(now: context.now.boot)
             }
+        case .cancelUnsentCommands: clients.cancelUnsentCommands(&router, &context)
         case .settingsChanged:
             for group in groups.replicas.ids { context.configure(&groups.replicas[group]) }
             clients.configurationChanged(&context)

@@ -39,6 +39,8 @@ public struct Membership: ~Copyable {
         case mute
         /// The replicas may vote again, because they have caught up or this node has stopped waiting to catch up.
         case resumeVoting(isCaughtUp: Bool)
+        /// The users changed while this node was partitioned or frozen, so it may have authorized commands that it should not have.
+        case cancelUnsentCommands
         /// Cluster-wide directives or users have changed.
         case settingsChanged
         /// A peer has confirmed a version of the settings, or this node's have become current: commands that wait for that can continue.

@@ -216,6 +216,13 @@ public struct Route: ~Copyable {
         return writes.giveUp()
     }
 
+    /// See `CommandQueue.cancelUnsent`.
+    public mutating func cancelUnsentWrites() -> [CommandQueue.Item] {
+        let cancelled = writes.cancelUnsent()
+        writesGivenUp += cancelled.count
+        return cancelled
+    }
+
     /// Times out the oldest read, if it has made no progress since `limit`.
     public mutating func giveUpRead(queuedBefore limit: Instant) -> CommandQueue.Item? {
         if let since = reads.awaitedInVainSince, since <= limit {

@@ -36,7 +36,9 @@ extension Router {
         if isHere, routes[group].followerReads.node == nil {
             takeReads(group, .followerReads, &intake, context)
         }
-        if peers.isLinked(target.node) { forward(group, to: target, &peers, context) }
+        // A peer's hello may have announced newer users, which can cancel the commands.
+        guard peers.isLinked(target.node), context.access.isCurrent else { return }
+        forward(group, to: target, &peers, context)
     }
 
     private mutating func endFences(of group: GroupID) {
@@ -311,7 +313,7 @@ extension Router {
             guard let target = routes[group].target, routes[group].hasUnsent else { continue }
             if target.node == context.id
                 ? mayRouteHere(group, backpressure, replicas, context)
-                : mayForward(group, to: target.node, peers)
+                : context.access.isCurrent && mayForward(group, to: target.node, peers)
             {
                 return true
             }

@@ -60,6 +60,26 @@ extension Clients {
                     ? Self.downError : timeoutError(ofLogged: item, in: group, router, context),
                 &router, &context)
         }
+        expireUnlogged(group, since: limit, &router, &context)
+    }
+
+    /// Fails every command that can still be kept from taking effect or from returning data. The queues do not record who
+    /// may run a command, so this includes those of users who have not changed.
+    public mutating func cancelUnsentCommands(_ router: inout Router, _ context: inout NodeContext)
+    {
+        for group in router.routes.active {
+            for item in router.routes[group].cancelUnsentWrites() {
+                timeOut(item, of: group, Self.downError, &router, &context)
+            }
+            expireUnlogged(group, since: context.now.boot, &router, &context)
+        }
+        router.cancelTransactions(&context)
+    }
+
+    /// Times out the reads, and the large commands that are not in the log yet.
+    private mutating func expireUnlogged(
+        _ group: GroupID, since limit: Instant, _ router: inout Router, _ context: inout NodeContext
+    ) {
         while let item = router.routes[group].giveUpRead(queuedBefore: limit) {
             timeOut(item, of: group, Self.downError, &router, &context)
         }

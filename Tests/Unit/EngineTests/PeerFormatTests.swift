@@ -196,9 +196,11 @@ import Testing
         try check("forwardRefused", ForwardRefusedFrame(term: 300, stream: 2))
         try check(
             "readDemand", ReadDemand(bound: .milliseconds(300), writesEnded: .init(nanoseconds: 2)))
-        try check("waiter.accepts", { WaiterUpdate.accepts.encode(300, into: &$0) }) {
-            let update: WaiterUpdate = try $0.readCase("update")
-            update.encode(try $0.readVarint(), into: &$1)
+        for kind in [WaiterUpdate.accepts, .isRevoked] {
+            try check("waiter.\(kind)", { kind.encode(300, into: &$0) }) {
+                let update: WaiterUpdate = try $0.readCase("update")
+                update.encode(try $0.readVarint(), into: &$1)
+            }
         }
         try check("command.client") {
             LoggedCommand.encodeHead(

@@ -21,8 +21,10 @@ public enum WaiterUpdate: UInt8 {
     case isGone = 2
     /// The reply to an offer: the node is responsive, and the client still waits.
     case accepts = 3
+    /// Like `ends`, but the client has lost its permission. It gets only what an entry has been proposed for already.
+    case isRevoked = 4
 
-    /// The first cluster version in which leaders make offers.
+    /// The first cluster version in which leaders make offers, and understand `isRevoked`.
     public static let offersSince: UInt32 = 7
 
     public static func encodeBeginning(

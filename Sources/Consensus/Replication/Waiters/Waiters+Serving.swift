@@ -29,8 +29,8 @@ extension Waiters {
                 try register(
                     id, try reader.readLengthPrefixed(), since: since, refusing: refusal, core,
                     &state, &delivery)
-            case .ends:
-                end(id)
+            case .ends, .isRevoked:
+                if kind == .ends { end(id) } else { revoke(id) }
                 if hasReply(id) { replyUnserved(id, &state, &delivery) }
             case .isGone: finish(id)
             case .accepts: accept(id)
@@ -328,7 +328,7 @@ extension Waiters {
     private mutating func wouldReply(
         _ id: WaiterID, _ lastIDs: inout [StreamID], _ state: inout ReplicatedState
     ) -> Bool {
-        guard let waiter = self[id] else { return false }
+        guard let waiter = self[id], !waiter.isRevoked else { return false }
         do throws(DecodeError) {
             var reader = ByteReader(waiter.command.span)
             let command = try LoggedCommand(from: &reader)

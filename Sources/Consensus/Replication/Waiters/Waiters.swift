@@ -46,6 +46,8 @@ struct Waiters: ~Copyable {
         var named: LogIndex = 0
         var namedFor: UInt64 = 0
         var end: End?
+        /// See `WaiterUpdate.isRevoked`.
+        var isRevoked = false
         /// It was due while its node was silent, and is due again when the node returns.
         var isDeferred = false
         /// Whether it has a reservation that is not released yet.
@@ -313,6 +315,18 @@ struct Waiters: ~Copyable {
         waiters[id]?.end = End()
         waiters[id]?.hasResponded = true
         ending.append(id)
+    }
+
+    /// Ends a wait without a last try, and withdraws any element that no entry has been proposed for yet.
+    mutating func revoke(_ id: WaiterID) {
+        guard waiters[id]?.isRevoked == false else { return }
+        end(id)
+        // A last try may be due already.
+        waiters[id]?.end = End()
+        waiters[id]?.isRevoked = true
+        waiters[id]?.isDeferred = false
+        due.removeAll { $0 == id }
+        if waiters[id]?.reservation?.phase != .named { endReservation(of: id) }
     }
 
     mutating func update(_ end: End, of id: WaiterID) { waiters[id]?.end = end }

@@ -38,8 +38,7 @@ extension Membership {
         for (name, value) in map.settings.values.sorted(by: { $0.key < $1.key }) {
             do {
                 if name == ClusterSettings.usersKey {
-                    context.access.users = try UserTable(
-                        decoding: value, reusing: context.access.users)
+                    try adoptUsers(value, &context)
                 } else if name == Self.tokenKey {
                     context.access.tokenKey = value
                 } else if name == Self.importKey {
@@ -82,6 +81,16 @@ extension Membership {
         // `node-replace-after` may have been lowered.
         context.reconcile(at: context.now.boot)
         orders.append(.settingsChanged)
+    }
+
+    private mutating func adoptUsers(_ encoded: [UInt8], _ context: inout NodeContext) throws {
+        let users = try UserTable(decoding: encoded, reusing: context.access.users)
+        if context.access.confirmedAt + EngineLimits.standstill < context.now.boot,
+            users.encoded != context.access.users.encoded
+        {
+            orders.append(.cancelUnsentCommands)
+        }
+        context.access.users = users
     }
 
     private func adoptEvictionHold(_ isHeld: Bool, _ context: inout NodeContext) {

@@ -29,12 +29,12 @@ public struct BlockedClients: ~Copyable {
             case .unblocked: Array("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n".utf8)
             case .readOnly:
                 Array("-UNBLOCKED the cluster has become read-only (import-mode)\r\n".utf8)
-            case .denied:
-                Array(
-                    "-NOPERM this user has lost the permission for the command in which it was blocked\r\n"
-                        .utf8)
+            case .denied: Array("-\(Self.deniedError)\r\n".utf8)
             }
         }
+
+        public static let deniedError =
+            "NOPERM this user has lost the permission for the command in which it was blocked"
     }
 
     public struct Client {
@@ -48,6 +48,8 @@ public struct BlockedClients: ~Copyable {
         /// The command, encoded as in a run.
         fileprivate(set) var bytes: [UInt8]
         public fileprivate(set) var end: End?
+        /// See `revoke`.
+        fileprivate var isRevoked = false
         /// The leader has found nothing for the client.
         public fileprivate(set) var hasWaited = false
     }
@@ -170,6 +172,15 @@ public struct BlockedClients: ~Copyable {
         return true
     }
 
+    /// Keeps the leader from giving one last element to a client whose wait is ending. The cluster's version must be at least
+    /// `WaiterUpdate.offersSince`.
+    public mutating func revoke(_ number: UInt64) {
+        guard let client = clients[number], !client.isRevoked else { return }
+        invariant(client.end != nil, "a wait is revoked before it ends")
+        clients[number]?.isRevoked = true
+        news.append((.isRevoked, number))
+    }
+
     /// The client is gone, and nobody waits for the reply.
     public mutating func abandon(_ number: UInt64) {
         if respond(number) != nil { news.append((.isGone, number)) }
@@ -269,6 +280,8 @@ public struct BlockedClients: ~Copyable {
             guard let client = clients[number] else { continue }
             let age = reportAge(since: client.since, now: now)
             WaiterUpdate.encodeBeginning(of: number, waited: age, client.bytes.span, into: &output)
+            // In the same frame, or the leader could serve the client in between.
+            if client.isRevoked { WaiterUpdate.isRevoked.encode(number, into: &output) }
         }
         return true
     }

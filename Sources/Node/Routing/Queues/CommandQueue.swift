@@ -392,14 +392,36 @@ public struct CommandQueue: ~Copyable {
             replied.insert(head..<head + 1)
             removeFirst()
         } else {
-            items[index].session = .none
-            let place = settledBytes + LoggedCommand.flagsOffset
-            let flags = bytes.readable[place] | LoggedCommand.Flags.abandoned.byte
-            bytes.overwrite(littleEndian: flags, at: place)
+            abandon(index, at: settledBytes)
             if !neverSent { remember(head + UInt64(index), of: item.session) }
         }
         passSettled()
         return (item, neverSent)
+    }
+
+    /// Makes sure that the commands which have never left this node are not executed, and returns them. The coordinator's
+    /// steps are exempt, because it aborts its transactions itself.
+    mutating func cancelUnsent() -> [Item] {
+        var cancelled: [Item] = []
+        var start = 0
+        for index in items.indices {
+            let item = items[index]
+            if index >= everSent, item.session != .none, item.session.round == nil {
+                abandon(index, at: start)
+                cancelled.append(item)
+            }
+            start += item.length
+        }
+        passSettled()
+        return cancelled
+    }
+
+    /// - Parameter start: the offset of the command in `bytes`.
+    private mutating func abandon(_ index: Int, at start: Int) {
+        items[index].session = .none
+        let place = start + LoggedCommand.flagsOffset
+        let flags = bytes.readable[place] | LoggedCommand.Flags.abandoned.byte
+        bytes.overwrite(littleEndian: flags, at: place)
     }
 
     private mutating func remember(_ sequence: UInt64, of session: SessionID) {

@@ -123,6 +123,11 @@ extension Router {
         coordinator(&context).tick(givingUpSince: limit)
     }
 
+    /// See `Coordinator.cancelUndecided`.
+    public mutating func cancelTransactions(_ context: inout NodeContext) {
+        if coordinated.coordinator != nil { coordinator(&context).cancelUndecided() }
+    }
+
     public var hasCoordinatorWork: Bool { coordinated.hasWork }
     /// Whether `runCoordinator` should be called in this turn.
     public var isCoordinatorDue: Bool {

@@ -1,9 +1,12 @@
 internal import Access
 internal import AccessControl
+internal import Bytes
 internal import ChangeConsumers
 internal import Commands
 public import NodeCore
 internal import PubSub
+internal import Raft
+internal import Replication
 public import Routing
 
 /// Ends the streams that a user may no longer have.
@@ -29,6 +32,7 @@ extension Clients {
                     &sessions[index].login, isBusy: isBusy, isRetroactive: isDefaultAdopted, context
                 )
             else {
+                revokeWait(index, .closing, &router, &context)
                 revoke(index, mayDrain: !hasStream(index, targets), &context)
                 continue
             }
@@ -97,8 +101,33 @@ extension Clients {
     private mutating func denyBlockedCommand(
         _ index: Int, _ router: inout Router, _ context: inout NodeContext
     ) {
-        endBlockingCommand(of: index, .denied, &router, &context)
+        // A wait cannot be ended while it moves to another group, but a draining connection keeps trying.
+        if sessions[index].pipeline.isBlocked, sessions[index].pipeline.moved > 0 {
+            return revoke(index, mayDrain: true, &context)
+        }
+        revokeWait(index, .denied, &router, &context)
         _ = unblockReplicaWait(index, .denied, &router, context)
+    }
+
+    /// Ends the client's wait for elements, if any. The revocation may be old if this node was frozen or partitioned, so the
+    /// client must not get what has arrived since. Only an element that has been popped for it already is delivered.
+    private mutating func revokeWait(
+        _ index: Int, _ end: BlockedClients.End, _ router: inout Router,
+        _ context: inout NodeContext
+    ) {
+        endBlockingCommand(of: index, end, &router, &context)
+        guard let (group, number) = sessions[index].pipeline.waiter,
+            let client = router.routes[group].blocked[number]
+        else { return }
+        if Self.isRead(client.command) {
+            router.routes[group].blocked.abandon(number)
+            let item = CommandQueue.Item(
+                session: client.session, ticket: client.ticket, command: client.command,
+                queuedAt: context.now.boot)
+            refuse(item, of: group, BlockedClients.End.deniedError, &context)
+        } else if context.cluster.clusterVersion >= WaiterUpdate.offersSince {
+            router.routes[group].blocked.revoke(number)
+        }
     }
 
     /// Closes a connection after the replies that it has. A client that is changing the users gets that reply first.
