@@ -494,4 +494,26 @@ import Testing
         #expect(pushed - seen.count <= closed)
         #expect(cluster.run(until: cluster.isConverged))
     }
+
+    @Test func `a client that leaves while its node knows no leader does not block the others`()
+        throws
+    {
+        let cluster = try EngineCluster.formed()
+        let (leader, node) = (try #require(cluster.leader()), cluster.follower())
+        let gone = try cluster.open(node)
+        try #require(cluster.ask("BLPOP q 0\r\n", gone) == "")
+        // The links stay open, so the leader keeps its waiters.
+        cluster.isolate(node)
+        try #require(cluster.run { cluster.replica(node)?.leader == nil })
+        cluster.step()
+        cluster.nodes[node].process?.engine.close(gone.session)
+        cluster.heal()
+        cluster.run(milliseconds: 2000)
+        try #require(cluster.leader() == leader)
+
+        let worker = try cluster.open(node)
+        try #require(cluster.ask("BLPOP q 0\r\n", worker) == "")
+        #expect(cluster.ask("RPUSH q job\r\n", try cluster.open(leader)) == ":1\r\n")
+        #expect(cluster.output(worker).contains("job"))
+    }
 }

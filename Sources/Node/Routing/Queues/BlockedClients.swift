@@ -256,7 +256,8 @@ public struct BlockedClients: ~Copyable {
     mutating func restart() {
         epoch += 1
         newest = nil
-        news.removeAll()
+        // The leader may be the same as before. It would keep offering elements to a client that is gone.
+        news.removeAll { $0.kind != .isGone }
         for number in numbers {
             news.append((.begins, number))
             if clients[number]?.end != nil { news.append((.ends, number)) }
