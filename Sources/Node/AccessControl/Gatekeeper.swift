@@ -13,8 +13,12 @@ public struct Gatekeeper {
     /// For SKEIN.PROXY: the logins that gateways have granted, and how often the users have changed.
     public var grants = LoginGrants()
     public var userChanges: Int64 = 0
+    /// The version of the cluster's settings whose users the connections have.
+    public var settingsVersion: UInt64?
     /// `acl-max-staleness` has passed: every command is checked, and most are refused.
     public private(set) var isStale = false
+    /// When `isStale` begins; nil while the users are confirmed.
+    private var staleAt: Instant?
     public internal(set) var tokens = TokenRenewals()
     var throttle = LoginThrottle()
     var denials = DenialLog()
@@ -82,7 +86,14 @@ public struct Gatekeeper {
     public mutating func expireUsers(_ context: inout NodeContext) -> Bool {
         let seconds = context.configuration.access.stalenessSeconds
         let wasStale = isStale
-        isStale = seconds > 0 && !context.hasConfirmedUsers(within: .seconds(Int64(seconds)))
+        let now = context.now.boot
+        if seconds == 0 || context.hasConfirmedUsers(within: .seconds(Int64(seconds))) {
+            staleAt = nil
+        } else if staleAt == nil {
+            // A node that was frozen has had no chance to reach its peers, and replies to pops may be on their way.
+            staleAt = context.hasJustResumed(now: now) ? now + EngineLimits.standstill : now
+        }
+        isStale = staleAt.map { $0 <= now } ?? false
         guard isStale, !wasStale else { return false }
         context.log(
             .warning,
@@ -94,7 +105,7 @@ public struct Gatekeeper {
     /// When `expireUsers` is due, unless a majority confirms the users first.
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         let seconds = context.configuration.access.stalenessSeconds
-        let deadline = context.access.expiry(after: .seconds(Int64(seconds)))
+        let deadline = staleAt ?? context.access.expiry(after: .seconds(Int64(seconds)))
         return seconds > 0 && deadline > context.now.boot ? deadline : .distantFuture
     }
 }

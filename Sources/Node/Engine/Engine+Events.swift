@@ -135,7 +135,8 @@ extension Engine {
             for group in groups.replicas.ids {
                 groups.replicas[group].mute(now: context.now.boot)
             }
-        case .cancelUnsentCommands: clients.cancelUnsentCommands(&router, &context)
+        case .cancelUnsentCommands:
+            groups.replicas.withIntake { clients.cancelUnsentCommands(&router, &$0, &context) }
         case .settingsChanged:
             for group in groups.replicas.ids { context.configure(&groups.replicas[group]) }
             clients.configurationChanged(&context)

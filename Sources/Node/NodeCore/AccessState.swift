@@ -24,7 +24,7 @@ public struct AccessState {
     /// When the users become stale, if their confirmation is valid for `age`. Users from the disk are of unknown age, so
     /// they are valid only for as long as it takes to find a leader.
     public func expiry(after age: Interval) -> Instant {
-        confirmedAt + (isConfirmed ? age : min(age, EngineLimits.leaderlessTime))
+        confirmedAt + (isConfirmed ? age : min(age, EngineLimits.unconfirmedUsersTime))
     }
 }
 

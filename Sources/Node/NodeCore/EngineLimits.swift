@@ -90,9 +90,11 @@ public enum EngineLimits {
     /// How long a change of the settings waits for reachable nodes to confirm it, and a node that has started waits for a
     /// majority to compare its settings with.
     public static let settingsTime = Interval.seconds(1)
-    /// How long a node can keep confirming its users without a leader of the system group. It covers several elections, or
-    /// setting up a relay.
-    public static let leaderlessTime = Interval.seconds(5)
+    /// How long a majority can keep confirming a node's users without a leader of the system group. It covers trying several
+    /// relays to the leader.
+    public static let leaderlessTime = Interval.seconds(30)
+    /// The longest time for which a node that has started trusts the users from its disk. It covers several elections.
+    public static let unconfirmedUsersTime = Interval.seconds(5)
     /// Unsent output of a session; beyond it, its commands wait as long as the client keeps
     /// reading. Otherwise a pipeline of large reads could fill the node's memory.
     public static let heldOutputBytesMax = 1 << 20

@@ -14,7 +14,7 @@ public struct SystemQuorum {
     /// these voters change, so it can be newer than the replica.
     public var planned: [NodeID] = []
     /// Until when a majority of these voters confirms the users. Only a leader proves that the voters have not changed, so
-    /// this is `EngineLimits.leaderlessTime` after the replica was last current.
+    /// this is `EngineLimits.leaderlessTime` after the replica was last current, or until the majority is lost.
     public var trustedUntil = Instant(nanoseconds: .min)
 
     /// Calls `body` with each set of voters in which a majority is needed.

@@ -75,6 +75,8 @@ public struct MovedCommands {
     public private(set) var clients: [SessionID] = []
     /// Sessions whose scatter-gather command must be retried with a newer map.
     private var gathers: [SessionID] = []
+    /// Commands that were queued at this time or earlier are not resent, because the users that authorized them were stale.
+    public var cancelledAt = Instant(nanoseconds: .min)
 
     var isEmpty: Bool { commands.isEmpty && gathers.isEmpty }
 

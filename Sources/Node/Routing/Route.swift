@@ -207,7 +207,7 @@ public struct Route: ~Copyable {
     }
 
     /// Times out the oldest write, if its queue has made no progress since `limit`.
-    mutating func giveUpWrite(
+    public mutating func giveUpWrite(
         queuedBefore limit: Instant
     ) -> (item: CommandQueue.Item, neverSent: Bool)? {
         guard let since = writes.awaitedInVainSince, since <= limit else { return nil }

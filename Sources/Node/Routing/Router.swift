@@ -157,11 +157,10 @@ public struct Router: ~Copyable {
         routes.active.reduce(Instant(nanoseconds: .min)) { max($0, routes[$1].progressAt) }
     }
 
-    /// Times out the group's oldest write or placed read, if it has made no progress since `limit`.
-    public mutating func giveUpOldest(
+    /// Times out the group's oldest placed read, if it has made no progress since `limit`.
+    public mutating func giveUpPlacedRead(
         _ group: GroupID, queuedBefore limit: Instant, _ intake: inout CommandIntake
-    ) -> (item: CommandQueue.Item, neverSent: Bool)? {
-        if let write = routes[group].giveUpWrite(queuedBefore: limit) { return write }
+    ) -> CommandQueue.Item? {
         guard intake.replicas.contains(group), let (number, read) = routes[group].placedReads.first,
             max(read.queuedAt, routes[group].writes.repliedAt) <= limit,
             intake.replicas[group].placedReadCount > 0,
@@ -169,7 +168,7 @@ public struct Router: ~Copyable {
         else { return nil }
         _ = intake.takePlacedReads(in: group, at: [0])
         _ = routes[group].takePlacedRead(number)
-        return (read, true)
+        return read
     }
 
     // MARK: Turns

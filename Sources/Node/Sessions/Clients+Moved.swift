@@ -104,9 +104,10 @@ extension Clients {
             router.moved.removeFirst(of: session)
             sessions[index].pipeline.moved -= 1
             // Otherwise each command for an unavailable group would delay the rest by another timeout.
-            if let owner, router.routes[owner].isStalled, moved.client == nil,
-                moved.item.queuedAt + context.configuration.requestTimeout <= context.now.boot
-            {
+            let isLate =
+                owner.map { router.routes[$0].isStalled } == true
+                && moved.item.queuedAt + context.configuration.requestTimeout <= context.now.boot
+            if moved.client == nil, isLate || moved.item.queuedAt <= router.moved.cancelledAt {
                 timeOut(moved.item, of: .undetermined, Self.downError, &router, &context)
                 continue
             }

@@ -53,33 +53,39 @@ extension Clients {
         _ intake: inout CommandIntake, _ context: inout NodeContext
     ) {
         expireBlocked(group, since: limit, &router, &context)
-        while let (item, neverSent) = router.giveUpOldest(group, queuedBefore: limit, &intake) {
+        while let (item, neverSent) = router.routes[group].giveUpWrite(queuedBefore: limit) {
             timeOut(
                 item, of: group,
                 neverSent
                     ? Self.downError : timeoutError(ofLogged: item, in: group, router, context),
                 &router, &context)
         }
-        expireUnlogged(group, since: limit, &router, &context)
+        expireUnlogged(group, since: limit, &router, &intake, &context)
     }
 
     /// Fails every command that can still be kept from taking effect or from returning data. The queues do not record who
     /// may run a command, so this includes those of users who have not changed.
-    public mutating func cancelUnsentCommands(_ router: inout Router, _ context: inout NodeContext)
-    {
+    public mutating func cancelUnsentCommands(
+        _ router: inout Router, _ intake: inout CommandIntake, _ context: inout NodeContext
+    ) {
+        router.moved.cancelledAt = context.now.boot
         for group in router.routes.active {
             for item in router.routes[group].cancelUnsentWrites() {
                 timeOut(item, of: group, Self.downError, &router, &context)
             }
-            expireUnlogged(group, since: context.now.boot, &router, &context)
+            expireUnlogged(group, since: context.now.boot, &router, &intake, &context)
         }
         router.cancelTransactions(&context)
     }
 
     /// Times out the reads, and the large commands that are not in the log yet.
     private mutating func expireUnlogged(
-        _ group: GroupID, since limit: Instant, _ router: inout Router, _ context: inout NodeContext
+        _ group: GroupID, since limit: Instant, _ router: inout Router,
+        _ intake: inout CommandIntake, _ context: inout NodeContext
     ) {
+        while let item = router.giveUpPlacedRead(group, queuedBefore: limit, &intake) {
+            timeOut(item, of: group, Self.downError, &router, &context)
+        }
         while let item = router.routes[group].giveUpRead(queuedBefore: limit) {
             timeOut(item, of: group, Self.downError, &router, &context)
         }

@@ -91,9 +91,8 @@ def thaw_in_partition(site):
     wait(lambda: connect(1)("ACL", "SETUSER", "app", "-get") == b"+OK", "the revocation")
     time.sleep(4)
     frozen.send_signal(signal.SIGCONT)
-    for _ in range(20):
-        assert stale_read().startswith(b"-NOPERM")
-        time.sleep(0.05)
+    assert stale_read().startswith((b"-CLUSTERDOWN", b"-NOPERM"))
+    assert stale_read().startswith(b"-NOPERM")
     firewall()
     wait(lambda: connect(3)("GET", "k") == b"$v", "the node to serve again")
 

@@ -1,3 +1,4 @@
+import NodeCore
 import PeerProtocol
 import Settings
 import Testing
@@ -52,6 +53,8 @@ import Testing
             "GET a", "GETSET a 1", "SET b 1\r\nGET a\r\nSET a 1", "MGET a b", "MSET a 1 b 1",
             "MULTI\r\nGETDEL a\r\nEXEC", "MULTI\r\nGETDEL a\r\nSET b 1\r\nEXEC", "FLUSHALL",
             "MSET a 1 b 1\r\nMSET a 2 b 2", "EVAL \"return redis.call('getdel', KEYS[1])\" 1 a",
+            "SET {a}x 1\r\nGET a\r\nSET {a}x 2",
+            String(repeating: "SET {a}x 1\r\nSET {b}x 1\r\n", count: 100) + "SET b 1\r\nGET a",
             "large",
         ], revocations)
     func `a command that waits for the end of a partition is cancelled`(
@@ -99,6 +102,29 @@ import Testing
         expectNoAccess(by: late)
     }
 
+    @Test func `a write is cancelled if the node has only just restarted`() throws {
+        // A node that starts accepts commands once it has a peer, so this needs a minority of two.
+        let five = try EngineCluster.formed(nodes: 5)
+        let admin = try five.open(0)
+        try #require(
+            five.expect("+OK\r\n", to: "ACL SETUSER bob on >pw ~* +@all\r\n", admin) == nil)
+        for (one, other) in [3, 4].flatMap({ one in (0..<3).map { (one, $0) } }) {
+            five.hold(from: one, to: other)
+            five.hold(from: other, to: one)
+            five.breakWires(one, other)
+        }
+        five.run(milliseconds: 3000)
+        try #require(five.expect(":1\r\n", to: "ACL DELUSER bob\r\n", admin) == nil)
+        five.stop(3)
+        try five.start(3)
+        try #require(five.run { five.nodes[3].process?.engine.context.access.isCurrent == true })
+        five.send("AUTH bob pw\r\nSET a 1\r\n", try five.open(3))
+        five.step()
+        five.heal()
+        five.run(milliseconds: 5000)
+        #expect(five.expect(":0\r\n", to: "EXISTS a\r\n", admin) == nil)
+    }
+
     @Test func `commands wait through a partition in which the users have not changed`() throws {
         cluster.isolate(2)
         for other in 0..<2 { cluster.breakWires(2, other) }
@@ -111,6 +137,24 @@ import Testing
         cluster.heal()
         cluster.run(milliseconds: 3000)
         #expect(cluster.output(late) == "+OK\r\n+OK\r\n")
+    }
+
+    @Test(arguments: [false, true])
+    func `a connection is closed if its user may have been deleted and created again`(
+        isPartitioned: Bool
+    ) throws {
+        if isPartitioned {
+            cluster.isolate(2)
+            for other in 0..<2 { cluster.breakWires(2, other) }
+            cluster.run(milliseconds: 1000)
+        }
+        let first = isPartitioned ? "ACL DELUSER bob" : "ACL SETUSER ann"
+        _ = cluster.ask(first + "\r\n", admin, milliseconds: 1500)
+        let change = "ACL SETUSER bob on resetpass >new ~* +@all\r\n"
+        try #require(cluster.expect("+OK\r\n", to: change, admin) == nil)
+        cluster.heal()
+        cluster.run(milliseconds: 3000)
+        #expect(cluster.isClosed(client) == isPartitioned)
     }
 
     private func freeze(_ request: String, _ revocation: String, keepsLinks: Bool) throws {
@@ -146,5 +190,15 @@ import Testing
         try freeze(request, "ACL SETUSER ann", keepsLinks: false)
         cluster.run(milliseconds: 5000)
         #expect(cluster.output(client).contains("secret"))
+    }
+
+    @Test func `a freeze that exceeds acl-max-staleness does not disconnect a blocked client`()
+        throws
+    {
+        try #require(
+            cluster.expect("+OK\r\n", to: "CONFIG SET acl-max-staleness 2\r\n", admin) == nil)
+        try freeze("BLPOP {a}l 0", "ACL SETUSER ann", keepsLinks: true)
+        cluster.run(milliseconds: 5000)
+        #expect(cluster.output(client).contains("secret") && !cluster.isClosed(client))
     }
 }

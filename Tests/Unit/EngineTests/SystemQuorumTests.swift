@@ -132,6 +132,15 @@ import Testing
         #expect(quorum.planned.count == 5)
     }
 
+    @Test func `a majority confirms the users while a relay to the leader is set up`() throws {
+        cluster.hold(from: leader, to: behind)
+        cluster.hold(from: behind, to: leader)
+        cluster.run(milliseconds: 15_000)
+        #expect(try !quorum.isCurrent && mayPublish())
+        cluster.run(milliseconds: 20_000)
+        #expect(try !mayPublish())
+    }
+
     @Test func `a restart does not renew the time for which the users are trusted`() throws {
         try administer("CONFIG SET acl-max-staleness 3600")
         for node in 0..<3 { cluster.stop(node) }

@@ -147,16 +147,19 @@ extension Gatekeeper {
     /// - Parameters:
     ///   - isBusy: it is blocked or has writes in flight, and so cannot log in again before their replies.
     ///   - isRetroactive: a new password of the default user also applies to connections that were made without one.
+    ///   - hasMissedChanges: the user may have been deleted and created again, so the password must still be valid.
     public mutating func renew(
-        _ login: inout Login, isBusy: Bool, isRetroactive: Bool, _ context: borrowing NodeContext
+        _ login: inout Login, isBusy: Bool, isRetroactive: Bool, hasMissedChanges: Bool,
+        _ context: borrowing NodeContext
     ) -> Bool {
         let anonymous = context.access.users.anonymous
         guard let name = login.user?.name else {
             setUser(anonymous, .openDoor, of: &login, context)
             return true
         }
+        let isStrict = login.isStrict || hasMissedChanges && name != User.defaultName
         guard let user = context.access.users[name],
-            !login.isStrict || Self.stillAccepts(user, login.proof)
+            !isStrict || Self.stillAccepts(user, login.proof)
         else { return false }
         switch login.proof {
         case .openDoor where anonymous == nil, .nothing(isProvisional: true) where anonymous == nil,

@@ -85,7 +85,9 @@ extension Membership {
 
     private mutating func adoptUsers(_ encoded: [UInt8], _ context: inout NodeContext) throws {
         let users = try UserTable(decoding: encoded, reusing: context.access.users)
-        if context.access.confirmedAt + EngineLimits.standstill < context.now.boot,
+        // The users are confirmed once a second, as of the last heartbeats. A longer gap is an outage.
+        let gap = EngineLimits.standstill + context.liveness.longestTimeout
+        if !context.access.isConfirmed || context.access.confirmedAt + gap < context.now.boot,
             users.encoded != context.access.users.encoded
         {
             orders.append(.cancelUnsentCommands)
@@ -150,12 +152,15 @@ extension Membership {
         let isConfirmed = wasCurrent || core.role == .leader || !core.doubtsLeader
         let isCurrent = isConfirmed && core.leader.map { context.reaches($0) } == true
         context.cluster.quorum.isCurrent = isCurrent
-        guard isCurrent else { return }
-        // Nothing can change without the only voter, however long that stalls.
+        guard isCurrent else {
+            // Peers announce new voters only over open links, so the node may have missed them.
+            if !context.reachesMajority || context.hasJustResumed(now: context.now.boot) {
+                context.cluster.quorum.trustedUntil = Instant(nanoseconds: .min)
+            }
+            return
+        }
         context.cluster.quorum.trustedUntil =
-            core.members.voters.count == 1 && core.role == .leader && !core.members.isJoint
-            ? .distantFuture
-            : context.now.boot + EngineLimits.leaderlessTime + context.liveness.longestTimeout
+            context.now.boot + EngineLimits.leaderlessTime + context.liveness.longestTimeout
     }
 
     /// Updates `AccessState.isCurrent`.

@@ -2,6 +2,7 @@ internal import Access
 internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers
+internal import Cluster
 internal import Commands
 public import NodeCore
 internal import PubSub
@@ -22,6 +23,8 @@ extension Clients {
         isDefaultAdopted: Bool, _ router: inout Router, _ context: inout NodeContext
     ) {
         dispatcher.gate.userChanges += 1
+        let version = context.map?.settings.version ?? 0
+        let previous = exchange(&dispatcher.gate.settingsVersion, with: version) ?? version
         let targets = dispatcher.consumers.tracker.redirectTargets
         for index in sessions.openIndices
         where !sessions[index].isClosing && !sessions[index].login.isBuiltIn {
@@ -29,8 +32,8 @@ extension Clients {
             let isBusy = sessions[index].pipeline.isBlocked || sessions[index].awaitsWrites
             guard
                 dispatcher.gate.renew(
-                    &sessions[index].login, isBusy: isBusy, isRetroactive: isDefaultAdopted, context
-                )
+                    &sessions[index].login, isBusy: isBusy, isRetroactive: isDefaultAdopted,
+                    hasMissedChanges: version > previous + 1, context)
             else {
                 revokeWait(index, .closing, &router, &context)
                 revoke(index, mayDrain: !hasStream(index, targets), &context)
