@@ -32,7 +32,7 @@ extension Coordinator {
         takeBackRunner(of: attempt)
         guard !job.isAbandoned else {
             abort(attempt)
-            return finish(job, .nullArray(job.version))
+            return finish(job, job.unserved ?? .nullArray(job.version))
         }
         guard job.once == nil, !attempt.calls.contains(where: { $0.operation.use.isKept }) else {
             return decide(job, attempt, reply: reply, withMessages: response)

@@ -86,7 +86,7 @@ final class Job {
     var user: User?
     /// The reply if the wait ends without an element, unless that is nil.
     var unserved: Reply?
-    /// The client is gone, and must not get an element.
+    /// The client is gone or has stopped waiting, and must not get an element.
     var isAbandoned = false
     var line: WaitingLines.Line?
 

@@ -46,6 +46,8 @@ extension Coordinator {
         guard let job = jobs[number], job.waitsUntil != nil else { return false }
         job.waitsUntil = Instant(nanoseconds: .min)
         job.unserved = reply
+        // Only a command that has yet to look at its keys gets what is there. The client may have closed its connection.
+        if job.hasWaited { job.isAbandoned = true }
         if case .waiting = job.phase { wait(job) }
         return true
     }

@@ -516,4 +516,20 @@ import Testing
         #expect(cluster.ask("RPUSH q job\r\n", try cluster.open(leader)) == ":1\r\n")
         #expect(cluster.output(worker).contains("job"))
     }
+
+    @Test func `a cross-group wait takes no element after its client has closed`() throws {
+        // The key `a` is in the second group.
+        let cluster = try EngineCluster.formed(groups: 2)
+        let (leader, node) = (try #require(cluster.leader(2)), cluster.follower(2))
+        let (client, producer) = (try cluster.open(node), try cluster.open(leader))
+        try #require(cluster.ask("BLPOP b a 0\r\n", client) == "")
+        // The node hears of the element, but cannot look at the key yet.
+        cluster.hold(from: node, to: leader)
+        try #require(cluster.expect(":1\r\n", to: "RPUSH a job\r\n", producer) == nil)
+        cluster.run(milliseconds: 50)
+        cluster.nodes[node].process?.engine.inputEnded(client.session, now: cluster.now)
+        cluster.heal()
+        cluster.run(milliseconds: 500)
+        #expect(cluster.expect(":1\r\n", to: "LLEN a\r\n", producer) == nil)
+    }
 }

@@ -110,7 +110,7 @@ extension Coordinator {
 
     /// Takes an element from one key. The client's timeout does not end this, or the element would be lost.
     private func pop(_ call: Call, _ job: Job) {
-        guard !job.isAbandoned else { return finish(job, .nullArray(job.version)) }
+        guard !job.isAbandoned else { return finish(job, job.unserved ?? .nullArray(job.version)) }
         job.phase = .popping
         send(pop: call) { [unowned self] response in
             switch response {
