@@ -1,3 +1,5 @@
+internal import Access
+internal import AccessControl
 public import Bytes
 public import NodeCore
 internal import Routing
@@ -19,7 +21,13 @@ extension Clients {
     mutating func endWaitsOfDraining(_ router: inout Router, _ context: inout NodeContext) {
         for at in sessions.draining.indices {
             guard let index = sessions.index(of: sessions.draining[at].id) else { continue }
-            endBlockingCommand(of: index, .closing, &router, &context)
+            if sessions[index].pipeline.isBlocked,
+                sessions[index].login.user?.denial(of: sessions[index].pipeline.blockedIn) != nil
+            {
+                revokeWait(index, .closing, &router, &context)
+            } else {
+                endBlockingCommand(of: index, .closing, &router, &context)
+            }
         }
     }
 

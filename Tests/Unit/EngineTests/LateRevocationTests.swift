@@ -157,6 +157,29 @@ import Testing
         #expect(cluster.isClosed(client) == isPartitioned)
     }
 
+    @Test(arguments: revocations)
+    func `a client that is revoked while its wait moves to another group gets nothing`(
+        revocation: String
+    ) throws {
+        try #require(cluster.ask("BLPOP {a}l 0\r\n", client) == "")
+        // The wait cannot move on until the node has the map with the new group, and so the new users.
+        cluster.replace = { frame, _, to in
+            let isLog = frame[8] == PeerFrameKind.raft.rawValue && frame[9] == 0
+            let isMap = frame[8] == PeerFrameKind.welcome.rawValue
+            return to == 2 && (isMap || isLog) ? nil : frame
+        }
+        try #require(cluster.expect(":12288\r\n", to: "SKEIN.SPLIT 2\r\n", admin) == nil)
+        let hasMoved = cluster.run {
+            cluster.nodes[2].process!.engine.context.diagnostics.counts[.movedCommands] > 0
+        }
+        try #require(hasMoved, "\(cluster.lines.suffix(12))")
+        try revoke(by: revocation)
+        try #require(cluster.output(client) == "")
+        cluster.replace = nil
+        for other in 0..<2 { cluster.breakWires(2, other) }
+        expectNoAccess(by: client)
+    }
+
     private func freeze(_ request: String, _ revocation: String, keepsLinks: Bool) throws {
         try #require(cluster.ask(request + "\r\n", client) == "")
         cluster.nodes[2].isPaused = true

@@ -114,7 +114,7 @@ extension Clients {
 
     /// Ends the client's wait for elements, if any. The revocation may be old if this node was frozen or partitioned, so the
     /// client must not get what has arrived since. Only an element that has been popped for it already is delivered.
-    private mutating func revokeWait(
+    mutating func revokeWait(
         _ index: Int, _ end: BlockedClients.End, _ router: inout Router,
         _ context: inout NodeContext
     ) {
