@@ -233,6 +233,7 @@ import Testing
         try #require(
             cluster.nodes[2].process?.engine.context.cluster.quorum.members.voters.count == 3)
         #expect(cluster.ask("PUBLISH a b\r\n", try cluster.open(2)).hasPrefix("-NOPERM"))
+        #expect(cluster.nodes[2].process?.engine.context.reachesMajority == false)
     }
 
     @Test func `the only voter waits for the other nodes' clocks after a restart`() throws {
