@@ -1,5 +1,6 @@
 import NodeCore
 import PeerProtocol
+import Routing
 import Settings
 import Testing
 
@@ -54,7 +55,6 @@ import Testing
             "MULTI\r\nGETDEL a\r\nEXEC", "MULTI\r\nGETDEL a\r\nSET b 1\r\nEXEC", "FLUSHALL",
             "MSET a 1 b 1\r\nMSET a 2 b 2", "EVAL \"return redis.call('getdel', KEYS[1])\" 1 a",
             "SET {a}x 1\r\nGET a\r\nSET {a}x 2",
-            String(repeating: "SET {a}x 1\r\nSET {b}x 1\r\n", count: 100) + "SET b 1\r\nGET a",
             "large",
         ], revocations)
     func `a command that waits for the end of a partition is cancelled`(
@@ -74,6 +74,25 @@ import Testing
         cluster.send(request == "large" ? large : request + "\r\n", late)
         cluster.run(milliseconds: 100)
         try #require(!cluster.output(late).contains("-"))
+        cluster.heal()
+        expectNoAccess(by: late)
+    }
+
+    /// A pipeline across groups runs as one transaction. If that fails, its commands are resent one by one.
+    @Test(arguments: revocations)
+    func `a pipeline that is being resent is cancelled`(revocation: String) throws {
+        cluster.isolate(2)
+        for other in 0..<2 { cluster.breakWires(2, other) }
+        cluster.run(milliseconds: 3000)
+        try revoke(by: revocation)
+        let late = try cluster.open(2)
+        try #require(cluster.expect("+OK\r\n", to: "AUTH bob pw\r\n", late) == nil)
+        cluster.send(
+            String(repeating: command("SET", "b", "1") + command("GET", "a"), count: 8), late)
+        let isResending = cluster.run(seconds: 3) {
+            cluster.nodes[2].process?.engine.router.moved.clients.isEmpty == false
+        }
+        try #require(isResending, "\(cluster.output(late))")
         cluster.heal()
         expectNoAccess(by: late)
     }
