@@ -63,7 +63,7 @@ extension ProcessTests {
                 at: wiped.dataFolder, withIntermediateDirectories: true)
             try wiped.start()
             let says = eventually(within: .seconds(5)) {
-                wiped.log.contains("it waits to join again with a new node id")
+                wiped.log.contains("waits to join again with a new node id")
             }
             #expect(says, "\(wiped.log)")
 
