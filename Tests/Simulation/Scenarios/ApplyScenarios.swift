@@ -11,6 +11,10 @@ extension Scenario {
             "EXEC arrives while a write to its watched key is proposed but not applied: it is aborted",
             play: execBehindUnappliedWrite),
         Scenario(
+            "suspended-write-watch",
+            "EXEC arrives while the entry that writes its watched key is partly applied: it is aborted",
+            options: withSlowCommands, play: execBehindSuspendedEntry),
+        Scenario(
             "unapplied-write-script",
             "a script arrives while a write is proposed but not applied: it sees the write",
             play: scriptBehindUnappliedWrite),
@@ -50,6 +54,30 @@ extension Scenario {
         let reply = try callBehindUnappliedWrite(
             stage, ClientCommand("MULTI"), ClientCommand("SET", "n", "2"), ClientCommand("EXEC"))
         try stage.expect(reply == .null, "EXEC missed the write: \(reply?.summary ?? "")")
+    }
+
+    private static func execBehindSuspendedEntry(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        try stage.call(1, to: leader, ClientCommand("SADD", "{n}all", "a", "b", "c"))
+        try stage.call(1, ClientCommand("WATCH", "n"))
+        try stage.connect(2, to: leader)
+        // Both pipelines go into one entry. EXEC is proposed as soon as INCR, its first command, is applied.
+        try stage.holdLoop(leader)
+        stage.send(
+            1, ClientCommand("INCR", "{n}first"), ClientCommand("MULTI"),
+            ClientCommand("SET", "n", "2"), ClientCommand("EXEC"))
+        stage.pass(.milliseconds(5))
+        let slow = repeatElement(ClientCommand("SUNIONSTORE", "{n}copy", "{n}all"), count: 100)
+        stage.send(2, slow + [ClientCommand("SET", "n", "10")])
+        stage.pass(.milliseconds(5))
+        stage.goOn(leader)
+        try stage.wait("a suspended entry") { stage.reading(leader)?.isBetweenStates == true }
+        stage.met("suspended entries")
+        try stage.expect(try stage.awaitReplies(2).last == .simple("OK"), "SET has failed")
+        let reply = try stage.awaitReplies(1).last
+        // If EXEC came first, then SET has overwritten its value.
+        let value = try stage.call(1, ClientCommand("GET", "n"))
+        try stage.expect(value.string == "10", "EXEC missed the write: \(reply?.summary ?? "")")
     }
 
     private static func scriptBehindUnappliedWrite(_ stage: Stage) throws(ScenarioError) {

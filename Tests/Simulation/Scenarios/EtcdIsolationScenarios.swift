@@ -125,7 +125,7 @@ extension Scenario {
         }
     }
 
-    private static func withSlowCommands() -> SwarmOptions {
+    static func withSlowCommands() -> SwarmOptions {
         var options = withEtcd()
         options.slowCommands = 0.5
         return options

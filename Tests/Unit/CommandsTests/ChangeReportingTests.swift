@@ -190,6 +190,6 @@ import Testing
         var mark = WatchMark(term: 1, index: 1)
         mark.database = database
         let key = Array(key.utf8)
-        return table.verdict(on: key.span, since: mark)
+        return table.verdict(on: key.span, since: mark, applied: table.entry)
     }
 }

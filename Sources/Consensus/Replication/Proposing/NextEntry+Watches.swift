@@ -51,7 +51,8 @@ extension NextEntry {
                 var worst = verdict ?? .unchanged
                 if mark.term != term || time >= mark.dueAt { worst = .changed }
                 for position in WatchMark.firstKey..<watch.count where worst != .changed {
-                    worst = max(worst, table.verdict(on: watch[position], since: mark))
+                    let key = watch[position]
+                    worst = max(worst, table.verdict(on: key, since: mark, applied: state.applied))
                 }
                 verdict = worst
             }

@@ -54,7 +54,7 @@ public final class WatchedKeyTable {
     /// Conditions from before this entry do not hold.
     private var validFrom: UInt64 = 0
     private var speculation: Speculation?
-    /// The log entry that is being applied, or was applied last.
+    /// The log entry that changes are attributed to: the one that is being applied, or was applied last.
     public var entry: UInt64
 
     /// - Parameter entry: the last one that is applied.
@@ -108,14 +108,17 @@ public final class WatchedKeyTable {
     public func invalidate(before index: UInt64) { validFrom = index }
 
     /// Whether a key has changed since a mark, apart from expiry, for a command behind everything noted so far.
-    public func verdict(on key: Span<UInt8>, since mark: WatchMark) -> Verdict {
+    ///
+    /// - Parameter applied: the last entry that is completely applied. While an entry is suspended, this is the one
+    ///   before `entry`, and the remaining commands may still change the key.
+    public func verdict(on key: Span<UInt8>, since mark: WatchMark, applied: UInt64) -> Verdict {
         let digest = Self.digest(hash.hash(key), in: mark.database)
         guard let key = newer[digest] ?? older[digest],
             max(key.changedAt, validFrom, swappedAt[mark.database]) <= mark.index,
             flushedAt[mark.database] <= mark.index || !mark.anyKeyExists
         else { return .changed }
         guard speculation != nil else {
-            return max(key.namedAt, allNamedAt) > entry ? .undecided : .unchanged
+            return max(key.namedAt, allNamedAt) > applied ? .undecided : .unchanged
         }
         if speculation?.changed.contains(digest) == true { return .changed }
         let isNamed = speculation?.namesAll == true || speculation?.named.contains(digest) == true
