@@ -351,11 +351,8 @@ public struct Route: ~Copyable {
             return self[queue].respond(sequence, waitLimit: waitLimit, now: now)
         case .placedReads: return takePlacedRead(sequence)
         case .waiters:
-            guard let client = blocked.respond(sequence) else { return nil }
             // The wait itself does not count as the command's duration.
-            return CommandQueue.Item(
-                session: client.session, ticket: client.ticket, command: client.command,
-                queuedAt: now)
+            return blocked.respond(sequence)?.item(queuedAt: now)
         }
     }
 

@@ -52,6 +52,12 @@ public struct BlockedClients: ~Copyable {
         fileprivate var isRevoked = false
         /// The leader has found nothing for the client.
         public fileprivate(set) var hasWaited = false
+
+        /// The queue item through which the client gets the reply to its command.
+        public func item(queuedAt: Instant) -> CommandQueue.Item {
+            CommandQueue.Item(
+                session: session, ticket: ticket, command: command, queuedAt: queuedAt)
+        }
     }
 
     private var clients: [UInt64: Client] = [:]

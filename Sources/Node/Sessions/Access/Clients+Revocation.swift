@@ -124,9 +124,7 @@ extension Clients {
         else { return }
         if Self.isRead(client.command) {
             router.routes[group].blocked.abandon(number)
-            let item = CommandQueue.Item(
-                session: client.session, ticket: client.ticket, command: client.command,
-                queuedAt: context.now.boot)
+            let item = client.item(queuedAt: context.now.boot)
             refuse(item, of: group, BlockedClients.End.deniedError, &context)
         } else if context.cluster.clusterVersion >= WaiterUpdate.offersSince {
             router.routes[group].blocked.revoke(number)

@@ -23,9 +23,7 @@ extension Clients {
         router.routes[group].blocked.repeatUnconfirmed(
             since: context.now.boot - router.replyTimeout(context), now: context.now.boot)
         while let client = router.routes[group].blocked.giveUp(since: limit) {
-            let item = CommandQueue.Item(
-                session: client.session, ticket: client.ticket, command: client.command,
-                queuedAt: context.now.boot)
+            let item = client.item(queuedAt: context.now.boot)
             let error = Self.isRead(client.command) ? Self.downError : Self.uncertainError
             timeOut(item, of: group, error, &router, &context)
         }
