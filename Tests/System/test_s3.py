@@ -28,11 +28,6 @@ def site(site):
     return site
 
 
-def temporary_credentials(site):
-    """The XML with a new session's keys."""
-    return site.storage.call("POST", "/", body=b"Action=AssumeRole&Version=2011-06-15", service="sts")
-
-
 def next_requests(site, *faults):
     """Has each function respond to one request, and MinIO to the rest."""
     pending = iter(faults)
@@ -166,7 +161,7 @@ def test_errors(site):
 def test_credentials(site):
     S3Process(site, AWS_SECRET_ACCESS_KEY="wrong").fails("SignatureDoesNotMatch", "get", "a")
     S3Process(site, AWS_SESSION_TOKEN=site.storage.secret_key + "\1").fails("header", "get", "a")
-    session = ElementTree.fromstring(temporary_credentials(site))
+    session = ElementTree.fromstring(site.storage.assume_role().body)
     keys = {"AWS_" + name: session.findtext(".//{*}" + name.title().replace("_", ""))
             for name in ("ACCESS_KEY_ID", "SECRET_ACCESS_KEY", "SESSION_TOKEN")}
     assert S3Process(site, **keys)("put", "a") == YES
@@ -189,7 +184,7 @@ def test_web_identity(site):
         seen.append(fields["WebIdentityToken"])
         if seen[-1] == "revoked":
             return Reply(400, b"<Error><Code>InvalidIdentityToken</Code><Message>revoked</Message></Error>")
-        session = temporary_credentials(site)
+        session = site.storage.assume_role().body
         expiry = time.strftime("%FT%TZ", time.gmtime(time.time() + 7 * SLOWDOWN))
         return Reply(200, re.sub(rb"(?<=<Expiration>)[^<]*", expiry.encode(), session))
 

@@ -149,6 +149,8 @@ class MinIO:
                     env={"HOME": directory / "minio", "PATH": os.defpath, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
                          "MINIO_ROOT_USER": self.access_key, "MINIO_ROOT_PASSWORD": self.secret_key})
         wait(lambda: self.forward(self.signed("PUT", "/backups")).status == 200, "MinIO serves", 60)
+        # Its token service starts a moment later than its buckets.
+        wait(lambda: self.assume_role().status == 200, "MinIO issues temporary credentials", 60)
         self.healed = threading.Event()
         self.respond = self.forward
         self.endpoint = "http://%s:%d" % (address, serve(cleanup, lambda request: self.respond(request), address=address))
@@ -192,6 +194,10 @@ class MinIO:
                 connection.request(request.method, request.path, request.body or None, request.headers)
             response = connection.getresponse()
             return Reply(response.status, response.read())
+
+    def assume_role(self):
+        """Starts a session. The reply's body is the XML with its keys."""
+        return self.forward(self.signed("POST", "/", body=b"Action=AssumeRole&Version=2011-06-15", service="sts"))
 
     def call(self, method, path, **options):
         reply = self.forward(self.signed(method, path, **options))
