@@ -18,6 +18,11 @@ def connect(node):
     return Connection("127.0.0.1%d" % node, PORT)
 
 
+def start(site, node, *options):
+    members = ",".join("n%d=127.0.0.1%d:%d" % (each, each, PORT + 10000) for each in NODES)
+    return spawn_node(site.cleanup, site.dir, "n%d" % node, PORT, "--bind", "127.0.0.1%d" % node, "--initial-cluster", members, *options)
+
+
 def firewall(*rules):
     commands = ["flush ruleset", "add table ip cuts", "add chain ip cuts input { type filter hook input priority 0; }"]
     subprocess.run(["nft", "-f", "-"], input="\n".join(commands + ["add rule ip cuts input " + rule for rule in rules]),
@@ -36,9 +41,7 @@ def play(site):
 
     # With a secret, a relay authenticates its caller, and the two ends each other.
     site.secret()
-    members = ",".join("n%d=127.0.0.1%d:%d" % (node, node, PORT + 10000) for node in NODES)
-    processes = {node: spawn_node(site.cleanup, site.dir, "n%d" % node, PORT, "--bind", "127.0.0.1%d" % node,
-                                  "--initial-cluster", members, "--leader-priority", "200" if node == 2 else "100") for node in NODES}
+    processes = {node: start(site, node, "--leader-priority", "200" if node == 2 else "100") for node in NODES}
     wait(lambda: all(map(writes, NODES)), "cluster")
     wait(lambda: leads(2), "leadership of the preferred node")
     # The node with the lower id dials: first that is the node which is cut off, then the leader.
@@ -79,9 +82,7 @@ def thaw_in_partition(site):
         client("SKEIN.CONSISTENCY", "EVENTUAL")
         return client("GET", "k")
 
-    members = ",".join("n%d=127.0.0.1%d:%d" % (node, node, PORT + 10000) for node in NODES)
-    *_, frozen = [spawn_node(site.cleanup, site.dir, "n%d" % node, PORT, "--bind", "127.0.0.1%d" % node, "--initial-cluster", members,
-                             "--acl-max-staleness", "3") for node in NODES]
+    *_, frozen = [start(site, node, "--acl-max-staleness", "3") for node in NODES]
     wait(lambda: connect(1)("ACL", "SETUSER", "app", "on", ">x", "~*", "+@all") == connect(1)("SET", "k", "v") == b"+OK", "cluster")
     wait(lambda: stale_read() == b"$v", "a stale read")
     frozen.send_signal(signal.SIGSTOP)

@@ -30,6 +30,13 @@ import Testing
         self.client = client
     }
 
+    /// Separates the client's node from the others, and lets time pass.
+    private func partition(milliseconds: Int = 3000) {
+        cluster.isolate(2)
+        for other in 0..<2 { cluster.breakWires(2, other) }
+        cluster.run(milliseconds: milliseconds)
+    }
+
     private func revoke(by command: String) throws {
         let reply = cluster.ask(command + "\r\n", admin, milliseconds: 1500)
         try #require(reply == ":1\r\n" || reply == "+OK\r\n")
@@ -64,9 +71,7 @@ import Testing
         let revocation =
             request == "FLUSHALL" && revocation.hasSuffix("keys")
             ? revocation + " -flushall" : revocation
-        cluster.isolate(2)
-        for other in 0..<2 { cluster.breakWires(2, other) }
-        cluster.run(milliseconds: 3000)
+        partition()
         try revoke(by: revocation)
         let late = try cluster.open(2)
         try #require(cluster.expect("+OK\r\n", to: "AUTH bob pw\r\n", late) == nil)
@@ -81,9 +86,7 @@ import Testing
     /// A pipeline across groups runs as one transaction. If that fails, its commands are resent one by one.
     @Test(arguments: revocations)
     func `a pipeline that is being resent is cancelled`(revocation: String) throws {
-        cluster.isolate(2)
-        for other in 0..<2 { cluster.breakWires(2, other) }
-        cluster.run(milliseconds: 3000)
+        partition()
         try revoke(by: revocation)
         let late = try cluster.open(2)
         try #require(cluster.expect("+OK\r\n", to: "AUTH bob pw\r\n", late) == nil)
@@ -98,9 +101,7 @@ import Testing
     }
 
     @Test func `a write is not forwarded until the newer users have arrived`() throws {
-        cluster.isolate(2)
-        for other in 0..<2 { cluster.breakWires(2, other) }
-        cluster.run(milliseconds: 3000)
+        partition()
         try revoke(by: "ACL DELUSER bob")
         var maps: [(frame: [UInt8], from: Int)] = []
         cluster.replace = { frame, from, to in
@@ -145,9 +146,7 @@ import Testing
     }
 
     @Test func `commands wait through a partition in which the users have not changed`() throws {
-        cluster.isolate(2)
-        for other in 0..<2 { cluster.breakWires(2, other) }
-        cluster.run(milliseconds: 3000)
+        partition()
         try #require(
             cluster.expect("+OK\r\n", to: "CONFIG SET acl-max-staleness 60\r\n", admin) == nil)
         let late = try cluster.open(2)
@@ -162,11 +161,7 @@ import Testing
     func `a connection is closed if its user may have been deleted and created again`(
         isPartitioned: Bool
     ) throws {
-        if isPartitioned {
-            cluster.isolate(2)
-            for other in 0..<2 { cluster.breakWires(2, other) }
-            cluster.run(milliseconds: 1000)
-        }
+        if isPartitioned { partition(milliseconds: 1000) }
         let first = isPartitioned ? "ACL DELUSER bob" : "ACL SETUSER ann"
         _ = cluster.ask(first + "\r\n", admin, milliseconds: 1500)
         let change = "ACL SETUSER bob on resetpass >new ~* +@all\r\n"
