@@ -86,6 +86,9 @@ extension Snapshotter {
         _ context: inout NodeContext
     ) {
         watchReplays(replicas, wal, &context)
+        if deferred.contains(where: { replicas.contains($0) && !replicas[$0].isBetweenStates }) {
+            checkSoon()
+        }
         if wal.hasUnsealedTruncation {
             // The group that has just written a snapshot would still seem to pin the WAL, and write another one.
             postponeCheck(to: context.now.boot)
@@ -114,9 +117,9 @@ extension Snapshotter {
         writeSnapshot(&replicas, context)
     }
 
-    /// Whether a snapshot is being written, or a log is being replayed.
+    /// Whether a snapshot is being written or is deferred, or a log is being replayed.
     public func needsFullTurns(_ replicas: borrowing LocalReplicas) -> Bool {
-        taking != nil || !replays.isEmpty
+        taking != nil || !deferred.isEmpty || !replays.isEmpty
             || groups.active.contains { replicas[$0].state.context.keyspace.isImaging }
     }
 
@@ -319,9 +322,12 @@ extension Snapshotter {
         }
         // If all replicas paused at once, none could lead.
         let needsSpace = diskPressure >= .urgent && !pausesLong
-        guard !replicas[group].isBetweenStates,
-            cannotWait || needsSpace || hasPermit(group, replicas, &peers, context)
-        else {
+        guard !replicas[group].isBetweenStates else {
+            // A follower's permit takes a round trip, so it must be requested in advance.
+            if !replicas[group].isLeader { _ = hasPermit(group, replicas, &peers, context) }
+            return deferSnapshot(of: group)
+        }
+        guard cannotWait || needsSpace || hasPermit(group, replicas, &peers, context) else {
             return
         }
         beginSnapshot(group, &replicas, &context)

@@ -28,6 +28,9 @@ public struct Snapshotter: ~Copyable {
     private var loadsAtStart = 0
     /// When to check the groups again.
     public private(set) var checkAt = Instant(nanoseconds: .min)
+    /// The groups whose snapshot could not begin at the last check, because an entry was partly applied or a script was running.
+    /// Under heavy load the next one follows after a single turn, which the periodic check would rarely meet.
+    private(set) var deferred: [GroupID] = []
     /// When the last snapshot became durable, in seconds since 1970. Reported by INFO and LASTSAVE.
     public private(set) var lastSaved: Int64
     public private(set) var hasFailed = false
@@ -131,8 +134,11 @@ public struct Snapshotter: ~Copyable {
     mutating func beginCheck(now: Instant) -> Bool {
         guard now >= checkAt else { return false }
         checkAt = now + Self.checkInterval
+        deferred.removeAll()
         return true
     }
+
+    mutating func deferSnapshot(of group: GroupID) { deferred.append(group) }
 
     mutating func postponeCheck(to time: Instant) { checkAt = max(checkAt, time) }
 
