@@ -49,4 +49,25 @@ import Testing
             cluster.run { cluster.lines.contains { $0.contains("snapshot-begin id=g1@") } })
         #expect(cluster.lines.contains { $0.contains("snapshot-begin id=g1@\(suspended)/") })
     }
+
+    @Test(arguments: [500_000, 900_000])
+    func `memory that the entry has freed so far is not evicted again`(excess: Int) throws {
+        let process = try #require(cluster.nodes[leader].process)
+        let group = GroupID(1)
+        func report(_ bytes: Int, asOf index: LogIndex) throws {
+            let moment = process.engine.context.moment
+            let report = ExcessReport(bytes: bytes, asOf: index, at: try #require(moment.clock))
+            process.engine.groups.replicas[group].requestEviction(report, moment)
+        }
+        let before = try #require(cluster.replica(leader)).applied
+        // A leader measures its data only from the first report on.
+        try report(0, asOf: before)
+        try propose(["DEL large"] + slowCommands(20))
+        cluster.run(milliseconds: 50)
+        try #require(cluster.replica(leader)?.isBetweenStates == true)
+        // A follower that has not begun the entry still has the large value.
+        try report(excess, asOf: before)
+        let evicts = process.engine.groups.replicas[group].evictor.needsPolicy
+        #expect(evicts == (excess > 600_000))
+    }
 }

@@ -54,7 +54,7 @@ public struct Evictor {
     public internal(set) var proposedIndex: LogIndex = 0
     /// The size of the group's data when it was last measured; nil before this leader's first report.
     private var dataBytes: Int?
-    /// The latest decreases of that size, each with the applied index at which it was seen. They are complete for the
+    /// The latest decreases of that size, each with the last entry that may have caused it. They are complete for the
     /// entries after `forgottenIndex`.
     private var freed = Deque<(index: LogIndex, bytes: Int)>()
     private var forgottenIndex: LogIndex = 0
@@ -96,12 +96,12 @@ public struct Evictor {
         // A script's changes are speculative.
         guard !state.isSpeculating else { return }
         let bytes = state.liveKeyBytes + state.context.keyspace.coldBytes
-        guard let before = exchange(&dataBytes, with: bytes) else {
-            return forgottenIndex = state.applied
-        }
+        // What a suspended entry has freed so far is not in a report as of the entry before it.
+        let index = state.applied + (state.suspension == nil ? 0 : 1)
+        guard let before = exchange(&dataBytes, with: bytes) else { return forgottenIndex = index }
         guard bytes < before else { return }
         wantedBytes -= min(before - bytes, wantedBytes)
-        freed.append((state.applied, before - bytes))
+        freed.append((index, before - bytes))
         if freed.count > Self.freedMax {
             forgottenIndex = freed.removeFirst().index
         }
