@@ -33,8 +33,8 @@ extension ProcessTests {
             }
             try cluster.start()
             let again = try cluster.nodes[1].client(timeout: .seconds(60))
-            #expect(try again.call("DBSIZE") == keys)
-            #expect(try again.call("FLUSHALL") == .simple("OK"))
+            let replies = try [again.call("DBSIZE"), again.call("FLUSHALL")]
+            #expect(replies == [keys, .simple("OK")], "\(cluster.nodes[1].log.suffix(3000))")
         }
 
         @Test func `a cluster that a command crashes at every start comes back without it`() throws

@@ -80,10 +80,16 @@ final class TestCluster {
     func start() throws {
         for node in nodes { try node.start() }
         for node in nodes {
-            guard eventually(within: .seconds(10), { try self.acceptsWrites(node) }) else {
+            guard eventually(within: .seconds(10), { try self.isReady(node) }) else {
                 throw NotReady(node: node.name, log: node.log)
             }
         }
+    }
+
+    /// A node that replays its log can forward a write, and still reply -LOADING later if the replay turns out to be long.
+    private func isReady(_ node: NodeProcess) throws -> Bool {
+        try acceptsWrites(node)
+            && node.client(timeout: .seconds(6)).call("SKEIN.READY") == .simple("OK")
     }
 
     struct NotReady: Error, CustomStringConvertible {
