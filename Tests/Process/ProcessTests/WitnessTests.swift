@@ -31,8 +31,13 @@ extension ProcessTests {
                     try shell("\(tool) status --port \(second.port)").output
                         .contains("no up-to-date data node")
                 })
-            let refused = try shell("\(tool) node remove n1 --port \(second.port) 2>&1 </dev/null")
-            #expect(refused.code == 1 && refused.output.contains("n1 may have the only copy"))
+            // Every attempt must be refused. Until n2 has connected to the witness, the reason is a missing majority.
+            let namesOnlyCopy = eventually(within: .seconds(20)) {
+                let attempt = try shell("\(tool) node remove n1 -p \(second.port) 2>&1 </dev/null")
+                #expect(attempt.code == 1 && attempt.output.contains("nothing was removed"))
+                return attempt.output.contains("n1 may have the only copy")
+            }
+            #expect(namesOnlyCopy)
 
             // As if its volume were not mounted.
             let volume = first.folder.appending(path: "volume")
