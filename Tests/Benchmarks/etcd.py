@@ -2,7 +2,7 @@
 
   throughput   put, linearizable range and watch delivery with 1 and 100 clients (three minutes). One client uses the leader;
                a hundred share twelve connections to all members. Processor time is that of all servers, with Skein's front ends.
-               In `watch`, each put waits until all clients have its event, and latency counts from its acknowledgement.
+               In `watch`, each put goes to the leader and waits until all clients have its event. Latency counts from the reply.
                In `events`, all clients put and watch at once, and the tool measures no latency
   failover     the pause in a follower's writes when the leader is killed (a minute)
   memory       resident memory per member with 1 GB of objects of 4 KB (some minutes)"""
@@ -51,7 +51,10 @@ def cluster(name, options):
 
 def measure(members, load, clients):
     """Returns the rate per second, p99 in milliseconds, and processor microseconds, each of requests or of delivered events."""
-    endpoints = ",".join(node.url() for node in ([leader(members)] if clients == 1 else members))
+    # In `watch`, the writer uses the first endpoint, and both systems are much faster if that is a follower. Do not leave it to chance.
+    first = leader(members)
+    others = [node for node in members if node is not first and clients > 1]
+    endpoints = ",".join(node.url() for node in [first, *others])
     pids = [pid for node in members for pid in node.pids()]
     before = sum(map(nodes.cpu_seconds, pids))
     report = run(BENCHMARK, "--endpoints", endpoints, "--clients", clients, "--conns", min(clients, 12), "--precise", *load.split())
