@@ -76,12 +76,13 @@ public enum DiskCondition: Comparable, Sendable {
 /// `logSpace`, `redirects`, `events`, `maxMemory`, `isMemoryFull`, `refusesForMemory`, `refusesForDisk`, `hotBytes`,
 /// `processBytes`, `disk`, `diskBytes`, `fullTenantGroups`, `areKeysCrowdedOut` or `settingsVersion` has changed.
 public struct Hello: Equatable, Sendable {
-    /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
+    /// The versions of the peer protocol that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
     /// increases when the last member is upgraded. Until then nobody sends or logs anything newer.
     /// So nodes can be upgraded one after the other, and downgraded only until the last one is
     /// upgraded. This frame is the same in all versions, except that newer ones may append fields.
-    public static let versions: ClosedRange<UInt32> = 6...7
+    /// Stored data may be older: see `StoredVersions`.
+    public static let versions: ClosedRange<UInt32> = 7...8
     /// Frozen with version 0.1: a change of a format needs a new cluster version. Builds from before have a lower number,
     /// and are refused.
     public static let formatRevision: UInt64 = 11

@@ -89,9 +89,10 @@ extension ClusterRecovery.Plan {
     fileprivate init(
         _ old: ClusterMap, _ snapshots: [SnapshotID], _ node: FirstNode, _ seed: UInt64
     ) throws(ClusterRecoveryError) {
-        guard Hello.versions.contains(old.clusterVersion) else {
+        let stored = StoredVersions.range()
+        guard stored.contains(old.clusterVersion) else {
             throw .unusable(
-                "the backup has cluster version \(old.clusterVersion), but this program supports versions \(Hello.versions.lowerBound) to \(Hello.versions.upperBound)"
+                "the backup has cluster version \(old.clusterVersion), but this program supports versions \(stored.lowerBound) to \(stored.upperBound)"
             )
         }
         let founding = try ClusterRecovery.Founding(

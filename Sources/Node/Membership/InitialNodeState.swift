@@ -52,8 +52,9 @@ public struct InitialNodeState {
             throw .unreadable("the cluster map is damaged: \(error)")
         }
         self.map = map
-        guard versions.contains(map.clusterVersion) else {
-            throw .version(cluster: map.clusterVersion, spoken: versions)
+        let stored = StoredVersions.range(speaking: versions)
+        guard stored.contains(map.clusterVersion) else {
+            throw .version(cluster: map.clusterVersion, spoken: stored)
         }
         guard map.members.count == 1 || !configuration.foundsAlone else {
             throw .wouldFoundAnother(members: map.members.count)

@@ -43,7 +43,7 @@ extension Membership {
         guard map.clusterID == (hello.cluster0, hello.cluster1),
             let own = map.member(storeID: identity.storeID.raw),
             own.name == context.configuration.nodeName, !own.isLeaving,
-            roster.versions.contains(map.clusterVersion)
+            roster.storedVersions.contains(map.clusterVersion)
         else { return }
         if identity.skipList != hello.skipList {
             identity.skipList = hello.skipList

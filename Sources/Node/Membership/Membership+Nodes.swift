@@ -290,10 +290,11 @@ extension Membership {
     /// Handles a new cluster version in a map that this node is about to adopt.
     func versionRises(to next: ClusterMap, _ context: inout NodeContext) {
         let version = next.clusterVersion
-        guard roster.versions.contains(version) else {
+        guard roster.storedVersions.contains(version) else {
             // The leader relied on the versions that this node announced, so an older program has
             // been started since.
-            context.fail(StartError.version(cluster: version, spoken: roster.versions).description)
+            context.fail(
+                StartError.version(cluster: version, spoken: roster.storedVersions).description)
             return
         }
         context.log(.notice, "cluster-version version=\(version) spoken=\(roster.versions.inWords)")

@@ -152,6 +152,9 @@ public struct Roster {
 /// only name their version (`CommandSpec.since`), and anything sent or logged only for them needs no
 /// check of its own.
 extension Roster {
+    /// The cluster versions at which this program can run.
+    var storedVersions: ClosedRange<UInt32> { StoredVersions.range(speaking: versions) }
+
     /// Why a peer's versions are incompatible; nil if they are compatible.
     func objection(toVersionsOf hello: Hello) -> String? {
         let theirs = hello.oldestVersion...hello.version
@@ -159,7 +162,10 @@ extension Roster {
         guard theirs.overlaps(versions) else {
             return "\(spoken), this node \(versions.inWords)"
         }
-        guard let map, !theirs.contains(map.clusterVersion) else { return nil }
+        // A cluster that an older release has stored can rise only once its members are linked.
+        guard let map, !theirs.contains(max(map.clusterVersion, versions.lowerBound)) else {
+            return nil
+        }
         return "\(spoken), but the cluster is at version \(map.clusterVersion)"
     }
 }

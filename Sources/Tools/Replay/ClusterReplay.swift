@@ -49,7 +49,7 @@ public final class ClusterReplay {
     /// Builds the states at these positions from the nearest bases. Call this once, and first.
     public func load(_ positions: [SnapshotID], from source: any ReplaySource) throws {
         invariant(states.isEmpty, "a replay is loaded twice")
-        guard Hello.versions.contains(timeline.map.clusterVersion) else {
+        guard StoredVersions.range().contains(timeline.map.clusterVersion) else {
             throw ArchiveError.refused(
                 "the archive is of cluster version \(timeline.map.clusterVersion), which this program does not know"
             )

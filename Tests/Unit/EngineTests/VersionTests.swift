@@ -51,6 +51,29 @@ import Testing
         #expect(Self.versions(cluster) == [2, 2, 2])
     }
 
+    @Test func `a cluster that is stored at version 6 serves, and rises once all members are up`()
+        throws
+    {
+        let cluster = try Self.formed([6...6, 6...6, 6...6])
+        #expect(cluster.expect("+OK\r\n", to: "SET k old\r\n", try cluster.open(0)) == nil)
+        for node in 0..<3 { cluster.stop(node) }
+        for node in 0..<2 {
+            cluster.nodes[node].versions = Hello.versions
+            try cluster.start(node)
+        }
+        try cluster.start(2)
+        cluster.run(milliseconds: 3000)
+        let refusal = "it speaks version 6 of the peer protocol, this node versions 7 to 8"
+        #expect(cluster.lines.contains { $0.contains(refusal) })
+        let client = try cluster.open(1)
+        #expect(cluster.expect("$3\r\nold\r\n", to: "SET k new GET\r\n", client) == nil)
+        #expect(Self.versions(cluster) == [6, 6, 6])
+
+        try Self.restart(cluster, 2, speaking: Hello.versions)
+        #expect(cluster.run(until: { Self.versions(cluster) == [8, 8, 8] }))
+        #expect(cluster.expect("$3\r\nnew\r\n", to: "GET k\r\n", try cluster.open(2)) == nil)
+    }
+
     @Test func `a program can be downgraded until the last node is upgraded`() throws {
         let cluster = try Self.formed([1...2, 1...1, 1...1])
         try Self.restart(cluster, 0, speaking: 1...1)

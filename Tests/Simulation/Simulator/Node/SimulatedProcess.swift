@@ -151,7 +151,7 @@ final class SimulatedProcess {
             snapshots: listing.snapshots,
             seed: node.random.next(), machine: node.machine, now: now, liveness: liveness,
             tier: tier, timer: timer, limits: options.limits,
-            versions: Hello.versions.lowerBound...node.version)
+            versions: min(Hello.versions.lowerBound, node.version)...node.version)
         let process = SimulatedProcess(
             life: node.life, engine: engine, liveness: liveness, snapshots: snapshots)
         process.findings = findings
