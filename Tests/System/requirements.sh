@@ -124,7 +124,7 @@ case "$1" in
     defaults)
         need_programs skein
         need_namespaces
-        need haproxy haproxy sidekiq ruby-sidekiq
+        need haproxy haproxy sidekiq ruby-sidekiq faketime faketime
         need_redis_py
         launcher=exec_in_private_network
         workers=3 ;;

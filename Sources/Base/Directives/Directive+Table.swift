@@ -228,7 +228,7 @@ extension Directive {
         .integer("leader-priority", \.leaderPriority, 0...1000, .atRunTime),
         .integer("clock-drift-limit", \.clockDriftLimit, 1...50, .atStart),
         .flag("cluster-version-hold", \.clusterVersionHold, .atRunTime),
-        .flag("read-lease", \.readLease, .atStart),
+        .choice("read-lease", \.readLease, .atStart),
         .choice("follower-reads", \.followerReads, .atRunTime),
         .milliseconds("request-timeout", \.requestTimeout, 1...3_600_000, .atRunTime),
         .milliseconds("queue-wait-limit", \.queueWaitLimit, 0...3_600_000, .atRunTime),

@@ -164,7 +164,13 @@ public struct Configuration: Sendable, Equatable {
     /// `clock-drift-limit`: the largest difference in speed between two nodes' clocks, in per cent.
     public var clockDriftLimit = 10
     /// `read-lease`: whether a leader may serve reads under its lease.
-    public var readLease = true
+    public var readLease = ReadLease.auto
+    /// Not a directive: the host sets it unless the CPU reports that it runs without a hypervisor.
+    public var mayBeVirtualMachine = false
+    /// A hypervisor can stop a guest's clocks, and a lease would then outlast the election of another leader.
+    public var usesReadLease: Bool {
+        readLease == .auto ? !mayBeVirtualMachine : readLease == .yes
+    }
     /// `cluster-version-hold`: whether this node, as leader, keeps the cluster's version although
     /// all members support a newer one.
     public var clusterVersionHold = false
@@ -267,6 +273,11 @@ public enum PipelineOrder: String, CaseIterable, Sendable {
 /// The masters that clients of Redis Cluster see: each group's leader, or all its replicas near the leader.
 public enum RedirectTargets: String, CaseIterable, Sendable {
     case leaders, replicas
+}
+
+/// When a leader relies on its lease: on a physical machine, always, or never.
+public enum ReadLease: String, CaseIterable, Sendable {
+    case auto, yes, no
 }
 
 /// When followers execute linearizable reads: while their leader is busy, always, or never.

@@ -112,6 +112,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case commandCosts = 53
     /// A leading part of a map that exceeds a frame. Further parts follow at once, the last one as `welcome`. Since cluster version 7.
     case mapPiece = 54
+    /// Like `forwardRead`, from a node whose replica was in the addressed term after the reads had arrived. Since cluster version 8.
+    case confirmedRead = 60
 }
 
 extension PeerFrameKind {

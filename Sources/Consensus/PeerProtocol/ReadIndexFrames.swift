@@ -10,8 +10,16 @@ public struct ReadIndexFrame: Equatable, Sendable {
     public var number: UInt64
     /// A read found an expired key, so the log's time must advance first.
     public var wantsTime: Bool
+    /// The sender's replica was in `term` after the reads had arrived.
+    public var confirmsTerm: Bool
 
-    public init(term: UInt64, stream: UInt64, number: UInt64, wantsTime: Bool) {
+    /// The cluster version that introduced `confirmsTerm` and `PeerFrameKind.confirmedRead`.
+    public static let confirmationsSince: UInt32 = 8
+
+    public init(
+        term: UInt64, stream: UInt64, number: UInt64, wantsTime: Bool, confirmsTerm: Bool = false
+    ) {
+        self.confirmsTerm = confirmsTerm
         self.term = term
         self.stream = stream
         self.number = number
@@ -22,7 +30,7 @@ public struct ReadIndexFrame: Equatable, Sendable {
         bytes.append(varint: term)
         bytes.append(varint: stream)
         bytes.append(varint: number)
-        bytes.append(UInt8(wantsTime ? 1 : 0))
+        bytes.append(UInt8(wantsTime ? 1 : 0) | (confirmsTerm ? 2 : 0))
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -30,8 +38,9 @@ public struct ReadIndexFrame: Equatable, Sendable {
         stream = try reader.readVarint()
         number = try reader.readVarint()
         let flags: UInt8 = try reader.read()
-        guard flags <= 1 else { throw .invalid("read index flags") }
-        wantsTime = flags == 1
+        guard flags <= 3 else { throw .invalid("read index flags") }
+        wantsTime = flags & 1 != 0
+        confirmsTerm = flags & 2 != 0
     }
 }
 

@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// Sizes that file formats and peers depend on.
 public enum Limits {
     /// The longest record (header and payload), chosen so that one always fits an append frame of
@@ -15,6 +17,12 @@ public enum Limits {
     /// Bytes of records that wait for their commit; at the limit proposals are refused as
     /// overloaded.
     public static let uncommittedBytesMax = 64 << 20
+
+    /// Read rounds that may await their confirmation. With two, a new read need not wait out an old round.
+    static let roundsInFlightMax: UInt64 = 2
+
+    /// How long a leader waits for the followers that it has chosen for read rounds, before it asks all.
+    static let roundFallbackDelay = Interval.milliseconds(2)
 
     /// Bytes of one chunk of the log in memory, which is also how much eviction frees at a time.
     public static let logChunkBytes = 256 << 10

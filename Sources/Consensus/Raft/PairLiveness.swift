@@ -111,7 +111,8 @@ internal import Synchronization
 // What L6 assumes: clock rates differ by less than drift / promise; clocks run on through suspend
 // (CLOCK_BOOTTIME); readings are taken when they are needed, not cached (see the parameters below).
 // A virtual machine that is frozen without its clock noticing breaks this by the length of the
-// freeze minus the drift. Peers compare their clock rates all the time (`ClockComparison`); no
+// freeze minus the drift, so by default it uses no lease. Only N's machine matters: a pause of P's
+// prolongs the promise. Peers compare their clock rates all the time (`ClockComparison`); no
 // lease counts a peer whose clock disagrees.
 //
 // Considered and rejected: heartbeats per group (the cost grows with idle groups); promises that

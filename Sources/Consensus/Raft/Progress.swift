@@ -43,6 +43,8 @@ struct Progress: Sendable {
     var commitSent: LogIndex = 0
     /// The commit index that the follower reported last.
     var commitKnown: LogIndex = 0
+    /// Whether new read rounds are sent to this follower.
+    var getsRounds = true
     var roundSent: UInt64 = 0
     var roundAcknowledged: UInt64 = 0
     /// The follow epoch quoted in this term; 0 before the first reply.

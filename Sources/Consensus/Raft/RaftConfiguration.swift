@@ -21,8 +21,7 @@ public struct RaftConfiguration: Sendable {
     /// How long new voters may take to catch up before the leader gives up the membership change.
     /// The time starts again with every new leader.
     public var catchUpTimeout: Interval = .seconds(600)
-    /// Whether reads may rely on the leader lease. Without it, the reads of each turn need a read
-    /// round.
+    /// Whether reads may rely on the leader lease. Without it, they need a quorum's confirmation.
     public var readLease = true
     /// Whether acknowledged entries may be lost when a majority of machines goes down (relaxed
     /// appendfsync). Then the other members may have committed something else than this replica,

@@ -38,6 +38,7 @@ extension RaftCore {
             clock.encode(due: due, into: &buffer)
         }
         clock.encode(due: changeCheckAt, into: &buffer)
+        clock.encode(due: roundFallbackAt, into: &buffer)
         clock.encode(due: electionEnd ?? .distantFuture, into: &buffer)
         clock.encode(past: electedAt, into: &buffer)
         buffer.append(littleEndian: jitter.nanoseconds)
@@ -117,6 +118,7 @@ extension Progress {
         {
             buffer.append(flag ? 1 : 0)
         }
+        buffer.append(getsRounds ? 1 : 0)
         for sent in inflight { buffer.append(littleEndian: sent.last) }
         clock.encode(past: waitingSince ?? .distantFuture, into: &buffer)
         clock.encode(due: fetchNotBefore ?? .distantFuture, into: &buffer)

@@ -68,6 +68,7 @@ extension RaftCore {
         change = nil
         changeCheckAt = .distantFuture
         roundOpen = false
+        roundFallbackAt = .distantFuture
         confirmedReadRound = 0
         uncommittedBytes = 0
         commitLimit = .max
@@ -330,7 +331,7 @@ extension RaftCore {
         let previous = agreed + 1 >= log.firstIndex ? agreed : 0
         let (sent, known) = (progress[position].commitSent, min(commit, previous))
         let commitIsNew = known > sent && !notices.defers(sent + 1...known, now: now)
-        let roundIsNew = round > progress[position].roundSent
+        let roundIsNew = round(for: position) > progress[position].roundSent
         let isWanted = progress[position].heartbeatWanted
         guard commitIsNew || roundIsNew || isWanted else { return }
         sendAppend(
@@ -346,6 +347,7 @@ extension RaftCore {
             invariantFailed("no term is known for entry \(previous)")
         }
         let last = entries?.upperBound ?? previous
+        let round = round(for: position)
         effects.messages.append(
             RaftOutbound(
                 to: peers[position],

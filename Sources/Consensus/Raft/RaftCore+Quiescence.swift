@@ -39,7 +39,8 @@ extension RaftCore {
         }
         // Until then its election counts as contact with a quorum, whatever the peers' health.
         guard now >= electedAt + liveness.longestTimeout, transfer == nil, change == nil,
-            staging.isEmpty, quorumIsActive(now: now, liveness: liveness)
+            staging.isEmpty, roundFallbackAt == .distantFuture,
+            quorumIsActive(now: now, liveness: liveness)
         else { return false }
         for position in progress.indices where progress[position].linkUp {
             // A link can outlast a frozen node. Its return changes its `PeerHealth`.

@@ -4,20 +4,10 @@ public import Bytes
 //
 // A read is served when this leader has committed an entry of its term (`committedInTerm`) and
 // applied everything that was committed when the read arrived. In addition, either the lease must
-// still hold after the read was executed, or a read round that began after the read arrived must be
-// confirmed.
+// still hold after the read was executed, or a quorum must confirm the leader after the read began
+// (`RaftCore+Rounds.swift`).
 
 extension RaftCore {
-    /// Returns the round that confirms all reads of this turn, which share it. Its heartbeats are
-    /// sent in `endTurn`.
-    public mutating func beginReadRound() -> UInt64 {
-        if !roundOpen {
-            round += 1
-            roundOpen = true
-        }
-        return round
-    }
-
     /// The end of this leader's lease, or nil if it has none. A returned end stays valid while this
     /// replica leads, is not muted and transfers no leadership, because promises are not taken
     /// back.
@@ -25,9 +15,9 @@ extension RaftCore {
     /// Counted in each set of voters of the members in force. `PairLiveness`, "While the members
     /// change", explains why that also covers the previous and the next members.
     public func leaseEnd(liveness: PairLiveness) -> Instant? {
-        guard configuration.readLease, committedInTerm, !leaseVoid, transfer == nil else {
-            return nil
-        }
+        // The lease of a sole voter rests on no promise, and hence on no clock.
+        guard configuration.readLease || isAlone else { return nil }
+        guard committedInTerm, !leaseVoid, transfer == nil else { return nil }
         let none = Instant(nanoseconds: .min)
         // The quorum-th greatest. This node itself is bound without end.
         let end = agreed(own: .distantFuture, least: none) { leaseEnd(by: $0, liveness) ?? none }
@@ -57,22 +47,5 @@ extension RaftCore {
     /// Forgets the known lease end.
     mutating func forgetLease() {
         knownLeaseEnd = Instant(nanoseconds: .min)
-    }
-
-    /// Records that a follower saw round `seen` in this term.
-    mutating func confirmRound(_ seen: UInt64, at position: Int, effects: inout RaftEffects) {
-        guard seen > progress[position].roundAcknowledged else { return }
-        invariant(seen <= round, "a round that was never begun")
-        progress[position].roundAcknowledged = seen
-        updateConfirmedRound(effects: &effects)
-    }
-
-    /// Updates the newest round that a quorum has seen. This replica itself sees a round when it is
-    /// sent.
-    mutating func updateConfirmedRound(effects: inout RaftEffects) {
-        let seen = agreed(own: round, least: 0) { progress[$0].roundAcknowledged }
-        guard seen > confirmedReadRound else { return }
-        confirmedReadRound = seen
-        effects.readRoundConfirmed = true
     }
 }

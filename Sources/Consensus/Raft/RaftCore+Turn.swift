@@ -84,10 +84,7 @@ extension RaftCore {
         advanceChange(now: now, liveness: liveness, effects: &effects)
         submit(effects: &effects)
         if role == .leader {
-            if roundOpen {
-                roundOpen = false
-                updateConfirmedRound(effects: &effects)
-            }
+            advanceRounds(now: now, effects: &effects)
             for position in progress.indices {
                 scaleWindow(of: position, liveness: liveness)
                 replicate(to: position, now: now, effects: &effects)
@@ -112,7 +109,7 @@ extension RaftCore {
         case .follower:
             return leader == nil ? electionDeadline : min(electionDeadline, probeAt)
         case .leader:
-            var deadline = min(quorumCheckAt, notices.dueAt)
+            var deadline = min(quorumCheckAt, notices.dueAt, roundFallbackAt)
             for position in progress.indices where progress[position].linkUp {
                 if let since = progress[position].waitingSince {
                     deadline = min(deadline, since + retransmitTimeout)
@@ -244,6 +241,7 @@ extension RaftCore {
             quorumCheckAt = isAlone ? .distantFuture : quorumDeadline(liveness: liveness)
             refreshEpochs(now: now, liveness: liveness)
         }
+        tickRounds(now: now)
         for position in progress.indices where progress[position].linkUp {
             if let notBefore = progress[position].fetchNotBefore, now >= notBefore {
                 progress[position].fetchNotBefore = nil

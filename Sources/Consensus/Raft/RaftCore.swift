@@ -185,8 +185,10 @@ public struct RaftCore: ~Copyable {
     var quorumCheckAt = Instant.distantFuture
     /// The newest read round that was begun (R5).
     var round: UInt64 = 0
-    /// The round begun in this turn has not been sent yet.
+    /// That round has not been sent yet, so reads can still join it.
     var roundOpen = false
+    /// When to send the unconfirmed rounds to all followers.
+    var roundFallbackAt = Instant.distantFuture
     var notices = DeferredNotices()
     public internal(set) var confirmedReadRound: UInt64 = 0
 

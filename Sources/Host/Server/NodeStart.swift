@@ -1,4 +1,5 @@
 internal import Bytes
+internal import CSkein
 internal import Commands
 public import DataFiles
 public import Engine
@@ -79,6 +80,7 @@ extension NodeHost {
     ) throws -> NodeHost {
         let log = Logger(sink)
         var configuration = configuration
+        configuration.mayBeVirtualMachine = skein_may_be_virtual_machine() != 0
         var places = try NodePlaces(configuration, on: loop)
         var random = SystemRandomNumberGenerator()
         let recovered = try recover(places.directory, configuration, salt: random.next(), sink)

@@ -44,6 +44,10 @@ extension Engine {
         // A split's child needs its route before the replies send clients there.
         handleGroupEvents()
         clients.afterApplying(group, groups.replicas, &context)
+        // See `currentMap`.
+        if group == .system, groups.replicas[group].effects.readRoundConfirmed {
+            clients.wakeBlocked()
+        }
         if hasApplied {
             membership.noteLogTime(groups.replicas[group].state.context.keyspace.logTime, context)
             if groups.replicas[group].isLeader, groups.replicas[group].hasTransactions {

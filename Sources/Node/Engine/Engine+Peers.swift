@@ -277,7 +277,8 @@ extension PeerFrameKind {
     fileprivate var isFrequent: Bool {
         switch self {
         case .raft, .forward, .reply, .waiterNews, .waiterReply, .published, .compressed: true
-        case .forwardRead, .partnerRead, .nearRead, .readReply, .readIndex, .readIndexReply: true
+        case .forwardRead, .confirmedRead, .partnerRead, .nearRead, .readReply: true
+        case .readIndex, .readIndexReply: true
         default: false
         }
     }

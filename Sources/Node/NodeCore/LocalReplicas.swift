@@ -1,5 +1,6 @@
 public import Bytes
 internal import Cluster
+internal import PeerProtocol
 public import Raft
 public import Replication
 
@@ -33,6 +34,14 @@ extension LocalReplicas {
             !self[group].core.witnesses.contains(leader)
         else { return nil }
         return Leadership(node: leader, term: term)
+    }
+
+    /// Whether reads that are sent to the leader now can confirm its term, which may save it a read round.
+    public func confirms(_ leader: Leadership, in group: GroupID, _ context: borrowing NodeContext)
+        -> Bool
+    {
+        context.cluster.clusterVersion >= ReadIndexFrame.confirmationsSince && contains(group)
+            && self[group].core.confirms(leader.node, term: leader.term)
     }
 
     /// Whether this node's replica has no leader because it is no longer a member, or not yet one.

@@ -38,7 +38,7 @@ extension Router {
         }
         // A peer's hello may have announced newer users, which can cancel the commands.
         guard peers.isLinked(target.node), context.access.isCurrent else { return }
-        forward(group, to: target, &peers, context)
+        forward(group, to: target, intake.replicas, &peers, context)
     }
 
     private mutating func endFences(of group: GroupID) {
@@ -216,8 +216,8 @@ extension Router {
     static let linkQueueBytes = PeerLimits.clientWindowBytes * 2
 
     private mutating func forward(
-        _ group: GroupID, to target: Leadership, _ peers: inout Peers,
-        _ context: borrowing NodeContext
+        _ group: GroupID, to target: Leadership, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
         let peer = target.node
         let batchBytes = context.limits.batchBytes
@@ -235,12 +235,14 @@ extension Router {
         while routes[group].reads.unsent > 0,
             peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes * 3 / 2
         {
-            forwardRun(.reads, of: group, to: target, &peers, context)
+            let confirms = replicas.confirms(target, in: group, context)
+            forwardRun(
+                confirms ? .confirmedRead : .forwardRead, of: group, to: target, &peers, context)
         }
         while routes[group].writes.unsent > 0,
             peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
         {
-            forwardRun(.writes, of: group, to: target, &peers, context)
+            forwardRun(.forward, of: group, to: target, &peers, context)
         }
         for at in routes[group].largeCommands.indices {
             while peers.queuedBytes(in: .bulk, to: peer) < PeerLimits.bulkWindowBytes,
@@ -259,16 +261,16 @@ extension Router {
     }
 
     private mutating func forwardRun(
-        _ queue: OriginQueue, of group: GroupID, to target: Leadership, _ peers: inout Peers,
+        _ kind: PeerFrameKind, of group: GroupID, to target: Leadership, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
-        let isRead = queue == .reads
+        let queue: OriginQueue = kind == .forward ? .writes : .reads
         let header = ForwardHeader(
             group: group.raw, term: target.term,
             stream: routes[group][queue].stream, position: routes[group][queue].position)
         let origin = context.origin
         let batchBytes = context.limits.batchBytes
-        peers.send(isRead ? .forwardRead : .forward, to: target.node, in: .client) {
+        peers.send(kind, to: target.node, in: .client) {
             header.encode(into: &$0)
             _ = routes[group][queue].takeRun(origin: origin, limit: batchBytes, into: &$0)
         }
@@ -287,7 +289,8 @@ extension Router {
         let (number, wantsTime) = intake.requestReadIndex(in: group, now: context.now.boot)
         let request = ReadIndexFrame(
             term: target.term, stream: routes[group].followerReads.queue.stream, number: number,
-            wantsTime: wantsTime)
+            wantsTime: wantsTime, confirmsTerm: intake.replicas.confirms(target, in: group, context)
+        )
         peers.send(request, of: group, to: target.node)
     }
 

@@ -9,7 +9,7 @@ extension Scenario {
         + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
-        + promiseScenarios
+        + promiseScenarios + roundScenarios
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios

@@ -96,7 +96,8 @@ extension Scenario {
             for leader in [first, other] {
                 stage.simulation.network.stash(.kinds([.readReply]), from: leader, to: origin)
             }
-            stage.simulation.network.stash(.kinds([.forwardRead]), from: origin, to: other)
+            stage.simulation.network.stash(
+                .kinds([.forwardRead, .confirmedRead]), from: origin, to: other)
             stage.send(1, ClientCommand("GET", key))
             try stage.wait("the first leader's answer") {
                 network().stashed(from: first, to: origin) >= 4

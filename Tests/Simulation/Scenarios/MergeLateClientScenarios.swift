@@ -67,7 +67,7 @@ extension Scenario {
             for client in 1...6 { try stage.connect(client, to: origin) }
             for node in stage.others(than: origin) {
                 stage.simulation.network.stash(
-                    .kinds([.forward, .forwardRead]), from: origin, to: node)
+                    .kinds([.forward, .forwardRead, .confirmedRead]), from: origin, to: node)
             }
             stage.send(1, ClientCommand("RPUSH", list, "first"))
             for (client, words) in zip(2..., others) { stage.send(client, ClientCommand(words)) }

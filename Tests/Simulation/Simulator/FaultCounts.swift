@@ -11,6 +11,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case leaderIsolated, leaderPaused, leaderKilled
     case clientCut
     case pause, loopStall
+    /// A machine was paused together with its clocks.
+    case machinePaused
     case clockRate, wallJump
     /// All wall clocks jumped together.
     case wallJumpEverywhere

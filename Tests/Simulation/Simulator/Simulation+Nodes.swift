@@ -74,12 +74,14 @@ extension Simulation {
             trace.record(
                 .fault, at: now, who: number, UInt64(lost), UInt64(dirty), text: "power cut")
             notePowerCut(number)
+            node.clock.resume(at: now)
             node.clock.reboot(
                 at: now, bootOffset: .milliseconds(Int64(node.random.integer(1...100_000))))
         } else {
             trace.record(.fault, at: now, who: number, text: "killed")
         }
         node.pausedUntil = .zero
+        node.clock.resume(at: now)
         node.loopStalledUntil = .zero
         node.waitsForCapacity = false
         node.toldSpace = .ample

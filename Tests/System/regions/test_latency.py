@@ -3,10 +3,12 @@
 import statistics
 import time
 
+import pytest
+
 from ..harness import wait
 from ..harness.marks import slow
 from .load import Load, writes_per_second
-from .support import RegionalCluster, write_ms
+from .support import RegionalCluster, times_ms, write_ms
 
 
 def test_survive_region(site, limits):
@@ -23,6 +25,18 @@ def test_survive_region(site, limits):
         rates[round_trip].append(writes_per_second(cluster.first, site.size(100000, 1000000), clients=200, pipeline=100))
     near, far = map(statistics.median, rates.values())
     limits.at_least("20,000 in flight, %d writes/s at 50 ms and %d without delay" % (far, near), far / near, "times", 0.5)
+
+
+@pytest.mark.parametrize("lease", ["no", "yes"])
+def test_reads(site, limits, lease):
+    """Only a read at a leader without a lease costs a round trip more than the way to the leader."""
+    cluster = RegionalCluster(site, "a1 b1 c1", "survive region", "leader-region a", "read-lease " + lease)
+    cluster.settle(leader="a", nodes="abc")
+    for where, node, least in ("the leader's", cluster.first, 0 if lease == "yes" else 50), ("another", cluster.nodes[1], 50):
+        client = node.client()
+        times = times_ms(lambda client=client: client("GET k"), site.size(10, 100))
+        assert min(times) >= least, "a read that no other region has confirmed"
+        limits.latency("read-lease %s, a read from %s region" % (lease, where), times, least + 10, least + 49)
 
 
 def test_survive_zone(site, limits):

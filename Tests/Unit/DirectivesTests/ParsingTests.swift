@@ -49,7 +49,7 @@ import Testing
         #expect(configuration.clientOutputBufferLimit.pubsub.hardBytes == 1 << 30)
         #expect(configuration.clientOutputBufferLimit.replica.hardBytes == 256 << 20)
         #expect(configuration.loglevel == .debug)
-        #expect(!configuration.readLease)
+        #expect(configuration.readLease == .no)
         #expect(configuration.warnings.count == 3)
     }
 
@@ -70,7 +70,7 @@ import Testing
             "raft-log-cache 99999999999gb",
             "x.conf:2: 'raft-log-cache 99999999999gb': argument must be a memory value"
         ),
-        ("read-lease 1", "x.conf:2: 'read-lease 1': argument must be 'yes' or 'no'"),
+        ("witness 1", "x.conf:2: 'witness 1': argument must be 'yes' or 'no'"),
         (
             "loglevel loud",
             "x.conf:2: 'loglevel loud': argument(s) must be one of the following: "

@@ -42,7 +42,7 @@ import Testing
     @Test(arguments: [true, false]) func `a pipeline of reads and writes takes effect in order`(
         lease: Bool
     ) throws {
-        let cluster = try EngineCluster.formed { $0.readLease = lease }
+        let cluster = try EngineCluster.formed { $0.readLease = lease ? .yes : .no }
         for node in 0..<3 {
             let client = try cluster.open(node)
             var sent = ""

@@ -112,7 +112,7 @@ import Testing
     @Test(arguments: [true, false]) func `a forwarded command counts only at its origin`(
         lease: Bool
     ) throws {
-        let cluster = try EngineCluster.formed { $0.readLease = lease }
+        let cluster = try EngineCluster.formed { $0.readLease = lease ? .yes : .no }
         let leader = cluster.leader()!
         let follower = cluster.follower()
         let client = try cluster.open(follower)

@@ -106,7 +106,7 @@ import Testing
     @Test(arguments: [true, false]) func `a forwarded pipeline is answered completely`(lease: Bool)
         throws
     {
-        let cluster = try EngineCluster.formed { $0.readLease = lease }
+        let cluster = try EngineCluster.formed { $0.readLease = lease ? .yes : .no }
         let follower = cluster.follower()
         let client = try cluster.open(follower)
         let large = String(repeating: "x", count: 200_000)

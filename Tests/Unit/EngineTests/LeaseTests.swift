@@ -130,7 +130,7 @@ import Testing
     @Test(arguments: [true, false]) func `a key that was seen expired never comes back`(lease: Bool)
         throws
     {
-        let cluster = try EngineCluster.formed { $0.readLease = lease }
+        let cluster = try EngineCluster.formed { $0.readLease = lease ? .yes : .no }
         for node in 0..<3 {
             let client = try cluster.open(node)
             #expect(cluster.expect("+OK\r\n", to: "SET k v PX 60\r\n", client) == nil)
@@ -160,7 +160,7 @@ import Testing
     @Test(arguments: [true, false]) func `a single node answers any sequence of commands at once`(
         lease: Bool
     ) throws {
-        let cluster = try EngineCluster.formed(nodes: 1) { $0.readLease = lease }
+        let cluster = try EngineCluster.formed(nodes: 1) { $0.readLease = lease ? .yes : .no }
         let client = try cluster.open(0)
         _ = cluster.ask("SET a 1\r\n", client)
         let began = cluster.now.boot

@@ -211,12 +211,12 @@ import Testing
         cluster.recording = nil
         let kinds: [PeerFrameKind] = [
             .forward, .forwardRead, .fragment, .fragmentApplied, .reply, .readReply,
-            .forwardRefused,
+            .forwardRefused, .confirmedRead,
         ]
         for _ in 0..<60 {
             let kind = kinds[Int(random.below(UInt64(kinds.count)))]
-            var body = ForwardingTests.frames(
-                in: sent, of: kind == .forwardRead ? .forwardRead : .forward)
+            let isRead = kind == .forwardRead || kind == .confirmedRead
+            var body = ForwardingTests.frames(in: sent, of: isRead ? .confirmedRead : .forward)
             body = Array(body.dropFirst(9).prefix(80))
             for _ in 0...random.below(4) where !body.isEmpty {
                 let at = Int(random.below(UInt64(body.count)))

@@ -202,7 +202,7 @@ import Testing
     @Test func `CLIENT REPLY OFF and SKIP work within a pipeline`() throws {
         for lease in [true, false] {
             var configuration = Configuration()
-            configuration.readLease = lease
+            configuration.readLease = lease ? .yes : .no
             let node = try SingleNode(configuration)
             let client = try node.open()
             #expect(

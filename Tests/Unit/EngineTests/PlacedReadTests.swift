@@ -89,7 +89,7 @@ import Testing
         cluster.run(milliseconds: 200)
         // Only DEL finds space, and the read reaches the leader late.
         cluster.replace = { bytes, _, _ in
-            (try? PeerFrame(in: bytes.span))?.kind == .forwardRead ? nil : bytes
+            (try? PeerFrame(in: bytes.span))?.kind == .confirmedRead ? nil : bytes
         }
         cluster.send("GET k\r\nSET k 2\r\nDEL k\r\n", client)
         cluster.run(milliseconds: 300)

@@ -51,6 +51,9 @@ extension OperatorRequest: GroupFrame {}
         try check(
             ReadIndexFrame(term: 3, stream: 4, number: 128, wantsTime: true), [3, 4, 0x80, 1, 1])
         try check(
+            ReadIndexFrame(term: 3, stream: 4, number: 5, wantsTime: false, confirmsTerm: true),
+            [3, 4, 5, 2])
+        try check(
             ReadIndexReplyFrame(number: 5, index: 6, clock: -2),
             [5, 6, 0xFE] + [UInt8](repeating: 0xFF, count: 7))
         try check(DivergedFrame(index: 200), [0xC8, 1])
@@ -67,7 +70,7 @@ extension OperatorRequest: GroupFrame {}
 
     @Test func `invalid values are refused`() {
         #expect(throws: DecodeError.invalid("read index flags")) {
-            try decode([3, 4, 5, 2]) as ReadIndexFrame
+            try decode([3, 4, 5, 4]) as ReadIndexFrame
         }
         #expect(throws: DecodeError.invalid("snapshot permit")) {
             try decode([3]) as SnapshotPermit

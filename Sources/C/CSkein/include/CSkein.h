@@ -27,6 +27,9 @@ int skein_format_long_fixed(char *text, size_t capacity, int precision, long dou
 int skein_format_long_fixed(char *text, size_t capacity, int precision, double value);
 #endif
 
+/// Whether the CPU reports a hypervisor, or has no way to report one.
+int skein_may_be_virtual_machine(void);
+
 /// Tells the CPU to load the cache line of an address, without waiting for it.
 static inline void skein_prefetch(const void *address) { __builtin_prefetch(address); }
 

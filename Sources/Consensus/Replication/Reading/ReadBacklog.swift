@@ -39,6 +39,8 @@ struct ReadBacklog: ~Copyable {
         var clock: Int64?
         /// It has waited for its values, and does not wait again.
         var wasParked = false
+
+        var isOfPeer: Bool { order.stream != 0 }
     }
 
     /// Identifies a read.
@@ -52,6 +54,10 @@ struct ReadBacklog: ~Copyable {
     private var bytes = ByteBuffer()
     /// The number of reads, counted from the back, that have no round yet.
     private(set) var waiting = 0
+    /// Some of those came without a quorum's confirmation.
+    private(set) var needsConfirmation = false
+    /// The number of `items` that peers have sent.
+    private var ofPeers = 0
 
     /// In the order of arrival, and so of their tickets.
     private var parked = Deque<(item: Item, ticket: LoadTicket)>()
@@ -66,6 +72,7 @@ struct ReadBacklog: ~Copyable {
 
     var isEmpty: Bool { items.isEmpty && parked.isEmpty }
     var hasParked: Bool { !parked.isEmpty }
+    var mayHavePeerReads: Bool { ofPeers > 0 || hasParked }
     var byteCount: Int { bytes.count + parkedBytes.count }
     var first: Item? { items.first }
     /// The newest round that a read has; 0 if none has one.
@@ -73,7 +80,7 @@ struct ReadBacklog: ~Copyable {
 
     mutating func append(
         _ command: borrowing LoggedCommand, sequence: UInt64, origin: Origin, queue: OriginQueue,
-        stream: UInt64
+        stream: UInt64, isConfirmed: Bool
     ) {
         items.append(
             Item(
@@ -84,6 +91,8 @@ struct ReadBacklog: ~Copyable {
                 length: command.arguments.count))
         bytes.append(command.arguments)
         waiting += 1
+        if !isConfirmed { needsConfirmation = true }
+        if stream != 0 { ofPeers += 1 }
     }
 
     /// Assigns the round that has just begun to all reads without one.
@@ -96,6 +105,7 @@ struct ReadBacklog: ~Copyable {
             at += 1
         }
         waiting = 0
+        needsConfirmation = false
     }
 
     /// Gives the leader's reply to the reads that request `round`, or an earlier one, was sent
@@ -119,6 +129,7 @@ struct ReadBacklog: ~Copyable {
             items[at].clock = nil
         }
         waiting = items.count
+        needsConfirmation = waiting > 0
     }
 
     /// Gives this clock, which has just been read, to all reads that have none. One entry that
@@ -168,6 +179,7 @@ struct ReadBacklog: ~Copyable {
         guard let item = items.popFirst() else { invariantFailed("no read to remove") }
         bytes.consume(item.length)
         waiting = min(waiting, items.count)
+        if item.isOfPeer { ofPeers -= 1 }
     }
 
     /// Moves the first read to the end of another backlog, where it waits for a new round.
@@ -177,6 +189,7 @@ struct ReadBacklog: ~Copyable {
         other.items.append(item)
         Self.copy(item.length, from: bytes, to: &other.bytes)
         other.waiting += 1
+        if item.isOfPeer { other.ofPeers += 1 }
         removeFirst()
     }
 
@@ -215,6 +228,7 @@ struct ReadBacklog: ~Copyable {
             var item = parked.removeFirst().item
             item.wasParked = haveWaited
             items.insert(item, at: at)
+            if item.isOfPeer { ofPeers += 1 }
             length += item.length
             let name = Name(origin: item.origin, queue: item.queue, sequence: item.sequence)
             parkedCounts[name] = parkedCounts[name].flatMap { $0 > 1 ? $0 - 1 : nil }
@@ -241,10 +255,13 @@ struct ReadBacklog: ~Copyable {
         items.removeAll()
         bytes.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
         waiting = 0
+        needsConfirmation = false
+        ofPeers = 0
     }
 
     func checkInvariants() {
         invariant(waiting <= items.count, "more reads wait for a round than there are")
+        invariant(ofPeers == items.count(where: \.isOfPeer), "the peers' reads are miscounted")
         var total = 0
         for at in items.indices {
             let item = items[at]

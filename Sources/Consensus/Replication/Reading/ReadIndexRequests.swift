@@ -6,9 +6,9 @@ public import Raft
 //
 // The reads that arrive in a turn wait in the follower's own backlog. At the end of the turn the follower sends the
 // leader one request for all of them. The leader makes sure that it still leads: by its lease, on a clock reading taken
-// after the request arrived, or by a round that began after that. Then it replies with its commit index. Everything that
-// was acknowledged to anybody before the reads arrived is committed by then. The follower serves the reads when it has
-// applied that much.
+// after the request arrived; by the follower's own term, if the two are a quorum; or by a round that began after the
+// request arrived. Then it replies with its commit index. Everything that was acknowledged to anybody before the reads
+// arrived is committed by then. The follower serves the reads when it has applied that much.
 //
 // Expiry: the leader's reply includes its clock. If a read meets a key that has expired by this clock, but not by the
 // log's time, the follower asks again, and requests that the log's time be moved. So a key that was seen expired
@@ -38,6 +38,8 @@ public struct ReadIndexRequests {
         /// The index to reply with, once there is a round; `.max` before that if a time entry is wanted.
         var index: LogIndex
         var clock: Int64 = 0
+        /// The peer and this leader are a quorum, so it needs no round.
+        var isConfirmed: Bool
     }
 
     /// Numbers a new request.
@@ -49,25 +51,29 @@ public struct ReadIndexRequests {
     }
 
     /// Queues a follower's request, as leader.
-    public mutating func add(_ request: ReadIndexFrame, from peer: NodeID) {
-        add(request.number, wantsTime: request.wantsTime, from: peer)
+    public mutating func add(_ request: ReadIndexFrame, from peer: NodeID, isConfirmed: Bool) {
+        add(request.number, wantsTime: request.wantsTime, from: peer, isConfirmed: isConfirmed)
     }
 
-    private mutating func add(_ number: UInt64, wantsTime: Bool, from peer: NodeID) {
+    private mutating func add(
+        _ number: UInt64, wantsTime: Bool, from peer: NodeID, isConfirmed: Bool
+    ) {
         if waiting.count >= ReplicationLimits.indexRequestsMax { waiting.removeFirst() }
-        waiting.append(Waiting(peer: peer, number: number, index: wantsTime ? .max : 0))
+        waiting.append(
+            Waiting(
+                peer: peer, number: number, index: wantsTime ? .max : 0, isConfirmed: isConfirmed))
     }
 
     /// Handles, at the end of a turn, the requests that arrived in it. They get the commit index: at once if the lease
-    /// holds now, otherwise when the round that begins now is confirmed. Requests for a time entry wait for another turn
-    /// when the core accepts none now.
+    /// holds now or they need no round, otherwise when the next round is confirmed. Requests for a time entry wait for
+    /// another turn when the core accepts none now.
     mutating func confirm(
         _ moment: Moment, _ proposer: inout Proposer, _ core: inout RaftCore,
         _ effects: inout RaftEffects, _ state: borrowing ReplicatedState
     ) {
         if freshness.isWanted {
             let number = ask(now: moment.now, applied: state.applied)
-            add(number, wantsTime: false, from: core.configuration.id)
+            add(number, wantsTime: false, from: core.configuration.id, isConfirmed: false)
         }
         guard core.committedInTerm, waiting.contains(where: { $0.round == 0 }),
             let time = state.logTime(at: moment)?.time
@@ -77,18 +83,17 @@ public struct ReadIndexRequests {
         let isTimed = !needsTime || proposer.proposeTime(upTo: time, moment, &core, &effects, state)
         guard isTimed || waiting.contains(where: { $0.round == 0 && $0.index == 0 }) else { return }
         let hasLease = core.holdsLease(now: moment.now, liveness: moment.liveness)
-        let round = hasLease ? 0 : core.beginReadRound()
         core.expediteCommitNotices()
         var left: [Waiting] = []
         for var request in waiting {
             if request.round == 0, isTimed || request.index != .max {
                 request.clock = time
                 request.index = request.index == .max ? core.lastIndex : core.commit
-                request.round = round
-                if hasLease {
+                if hasLease || request.isConfirmed {
                     reply(to: request, own: core.configuration.id)
                     continue
                 }
+                request.round = core.beginReadRound()
             }
             left.append(request)
         }

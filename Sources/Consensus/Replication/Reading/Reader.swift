@@ -28,23 +28,28 @@ public struct Reader: ~Copyable {
     public var backlogBytes: Int { backlog.byteCount + queries.byteCount + slowQueries.byteCount }
     /// Whether reads other than WATCHes and queries wait.
     public var hasBacklog: Bool { !backlog.isEmpty }
+    /// Whether a peer's new read could overtake one of those that the same peer has sent earlier.
+    public var mayHavePeerReads: Bool { backlog.mayHavePeerReads }
     var isEmpty: Bool {
         backlog.isEmpty && watches.isEmpty && queries.isEmpty && slowQueries.isEmpty
     }
 
     mutating func add(
         _ command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
-        _ queue: OriginQueue, stream: UInt64
+        _ queue: OriginQueue, stream: UInt64, isConfirmed: Bool
     ) {
         if command.flags.contains(.watches) {
             watches.append(
-                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
+                command, sequence: sequence, origin: origin, queue: queue, stream: stream,
+                isConfirmed: isConfirmed)
         } else if queue == .reads, CommandTable.isQuery(encoded: command.arguments) {
             queries.append(
-                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
+                command, sequence: sequence, origin: origin, queue: queue, stream: stream,
+                isConfirmed: isConfirmed)
         } else {
             backlog.append(
-                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
+                command, sequence: sequence, origin: origin, queue: queue, stream: stream,
+                isConfirmed: isConfirmed)
         }
     }
 
@@ -92,7 +97,8 @@ public struct Reader: ~Copyable {
     /// The index that the previous leader sent may belong to a time entry that was lost with it.
     mutating func followNewLeader() { backlog.forgetRounds() }
 
-    /// Confirms all reads that arrived in this turn: by the lease if it holds, and otherwise by one ReadIndex round.
+    /// Confirms all reads that arrived in this turn: by the lease if it holds, and otherwise by one ReadIndex round,
+    /// unless they came with a confirmation.
     ///
     /// A WATCH also waits until the last entry is applied. The client's later reads then see
     /// everything that was proposed before, and the leader compares only what comes after.
@@ -108,11 +114,13 @@ public struct Reader: ~Copyable {
         else {
             return
         }
-        // Under the lease they join the last confirmed round, unless earlier reads wait for a later one.
-        var round = core.confirmedReadRound
-        if round
-            < max(1, backlog.lastRound, watches.lastRound, queries.lastRound, slowQueries.lastRound)
-            || !core.holdsLease(now: moment.now, liveness: moment.liveness)
+        // Reads that need no round of their own join the last one, which keeps them behind the earlier reads.
+        var round = max(
+            core.confirmedReadRound, backlog.lastRound, watches.lastRound, queries.lastRound,
+            slowQueries.lastRound)
+        let needsProof =
+            backlog.needsConfirmation || queries.needsConfirmation || watches.needsConfirmation
+        if round == 0 || needsProof && !core.holdsLease(now: moment.now, liveness: moment.liveness)
         {
             round = core.beginReadRound()
         }

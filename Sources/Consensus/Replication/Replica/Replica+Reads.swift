@@ -11,8 +11,12 @@ extension Replica {
     /// Whether a read that arrives now may be served from the state at once: this replica leads
     /// with a lease, an entry of its term is committed, and everything committed is applied.
     public func canReadByLease(now: Instant, liveness: PairLiveness) -> Bool {
-        isLeader && state.applied == core.commit && state.failure == nil
-            && !isRunningScript && core.holdsLease(now: now, liveness: liveness)
+        canReadAtOnce && core.holdsLease(now: now, liveness: liveness)
+    }
+
+    /// The same for a read whose sender and this leader are a quorum (`RaftCore.isQuorum`).
+    public var canReadAtOnce: Bool {
+        isLeader && state.applied == core.commit && state.failure == nil && !isRunningScript
     }
 
     public enum ReadOutcome {
@@ -34,10 +38,13 @@ extension Replica {
 
     /// Executes a read on the state with the leader's clock, and appends the reply to `output`.
     ///
-    /// - Parameter limit: of the reply, in bytes.
+    /// - Parameters:
+    ///   - limit: of the reply, in bytes.
+    ///   - isConfirmed: a quorum has confirmed this leader for the read, which therefore does not rely on the lease.
     public mutating func read(
         _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags,
-        database: Int, slotsEnd: UInt16 = 0, clock: Int64, limit: Int, into output: inout ByteBuffer
+        database: Int, slotsEnd: UInt16 = 0, clock: Int64, limit: Int, isConfirmed: Bool = false,
+        into output: inout ByteBuffer
     ) -> ReadOutcome {
         invariant(hasState && !isWitness, "a read of an incomplete state")
         // WATCH waits in the backlog until everything proposed before it is applied, and WAIT needs what
@@ -49,7 +56,7 @@ extension Replica {
             !state.isLocked(reading: request, spec),
             state.context.requestValues(of: request, spec, in: database) == 0
         else { return .mustWait }
-        reader.usedLease = true
+        if !isConfirmed { reader.usedLease = true }
         swap(&state.context.reply.bytes, &output)
         defer { swap(&state.context.reply.bytes, &output) }
         state.context.reply.limitReply(to: limit)
@@ -92,12 +99,13 @@ extension Replica {
         return true
     }
 
-    /// Executes a peer's `ReadStep` under the leader's lease, and appends the reply. See `read`.
+    /// Executes a peer's `ReadStep` at once, and appends the reply. See `read`.
     public mutating func read(
-        step: Span<UInt8>, clock: Int64, limit: Int, into output: inout ByteBuffer
+        step: Span<UInt8>, clock: Int64, limit: Int, isConfirmed: Bool,
+        into output: inout ByteBuffer
     ) -> ReadOutcome {
         guard state.requestValues(ofReadStep: step) == 0 else { return .mustWait }
-        reader.usedLease = true
+        if !isConfirmed { reader.usedLease = true }
         swap(&state.context.reply.bytes, &output)
         state.perform(readStep: step, clock: clock, limit: limit, asLeader: true, core)
         swap(&state.context.reply.bytes, &output)
@@ -115,9 +123,12 @@ extension Replica {
 
     /// Adds a run of reads to the backlog. The run must be readable.
     ///
-    /// - Parameter stream: that the run came in; 0 if it is this node's own.
+    /// - Parameters:
+    ///   - stream: that the run came in; 0 if it is this node's own.
+    ///   - isConfirmed: a quorum has confirmed this leader for these reads.
     public mutating func add(
-        reads run: Span<UInt8>, _ queue: OriginQueue, stream: UInt64 = 0, now: Instant
+        reads run: Span<UInt8>, _ queue: OriginQueue, stream: UInt64 = 0, isConfirmed: Bool = false,
+        now: Instant
     ) {
         var bytes = ByteReader(run)
         do throws(DecodeError) {
@@ -127,7 +138,9 @@ extension Replica {
                 let sequence = header.first + UInt64(offset)
                 // A stream is sent again as a whole. A second copy of SCRIPT KILL would hit the next script.
                 if isRunningScript, header.replied.contains(sequence) { continue }
-                add(read: command, sequence, from: header.origin, queue, stream: stream, now: now)
+                add(
+                    read: command, sequence, from: header.origin, queue, stream: stream,
+                    isConfirmed: isConfirmed, now: now)
             }
         } catch {
             invariantFailed("a checked run of reads cannot be read: \(error)")
@@ -137,7 +150,7 @@ extension Replica {
     /// Adds one read to the backlog.
     public mutating func add(
         read command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
-        _ queue: OriginQueue, stream: UInt64, now: Instant
+        _ queue: OriginQueue, stream: UInt64, isConfirmed: Bool = false, now: Instant
     ) {
         if isRunningScript,
             scripts.replyDuringScript(
@@ -148,7 +161,7 @@ extension Replica {
         if command.flags.contains(.watches), isLeader {
             state.track(command, lastIndex: core.lastIndex, now: now)
         }
-        reader.add(command, sequence, from: origin, queue, stream: stream)
+        reader.add(command, sequence, from: origin, queue, stream: stream, isConfirmed: isConfirmed)
     }
 
     /// Executes the waiting reads whose index is known and applied.

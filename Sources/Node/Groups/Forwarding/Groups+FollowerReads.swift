@@ -22,7 +22,8 @@ extension Groups {
             let request = try ReadIndexFrame(from: &reader)
             guard replicas.contains(group) else { continue }
             if replicas[group].leads(in: request.term) {
-                replicas[group].reader.readIndex.add(request, from: peer)
+                let isConfirmed = request.confirmsTerm && replicas[group].core.isQuorum(with: peer)
+                replicas[group].reader.readIndex.add(request, from: peer, isConfirmed: isConfirmed)
             } else {
                 sendForwardRefused(
                     to: peer, group: group, term: request.term, stream: request.stream, &peers,

@@ -28,7 +28,7 @@ extension Groups {
             }
             guard
                 kind == .forward || kind == .forwardRead || kind == .partnerRead
-                    || kind == .nearRead
+                    || kind == .nearRead || kind == .confirmedRead
             else { return }
             let header = try ForwardHeader(from: &whole)
             return refuse(header, of: peer, &peers, context)
@@ -38,7 +38,9 @@ extension Groups {
         switch kind {
         case .raft: try receiveRaft(&reader, group: group, from: peer, context)
         case .forward: try receiveForward(body, from: peer, &peers, context)
-        case .forwardRead: try receiveReads(body, from: peer, &peers, &context)
+        case .forwardRead, .confirmedRead:
+            let isConfirmed = kind == .confirmedRead && replicas[group].core.isQuorum(with: peer)
+            try receiveReads(body, from: peer, isConfirmed: isConfirmed, &peers, &context)
         case .fragment: try receiveFragment(&reader, group: group, from: peer, peers, context)
         case .waiterNews: try receiveNews(&reader, group: group, from: peer, peers, context)
         case .partnerRead: try receivePartnerReads(body, from: peer, &peers, context)
@@ -212,7 +214,8 @@ extension Groups {
     }
 
     private mutating func receiveReads(
-        _ body: Span<UInt8>, from peer: NodeID, _ peers: inout Peers, _ context: inout NodeContext
+        _ body: Span<UInt8>, from peer: NodeID, isConfirmed: Bool, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) throws(DecodeError) {
         var reader = ByteReader(body)
         let header = try ForwardHeader(from: &reader)
@@ -231,20 +234,25 @@ extension Groups {
             replicas[group].inbound.spoil(peer, isRead: true)
             return refuse(header, of: peer, &peers, context)
         }
-        if !replicas[group].reader.hasBacklog, replicas[group].mayRun(LoopShare.Source.reads),
-            replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness),
-            try readForPeer(run, of: header.stream, group: group, &context)
+        let now = context.now.boot
+        if !replicas[group].reader.mayHavePeerReads, replicas[group].mayRun(LoopShare.Source.reads),
+            replicas[group].canReadAtOnce,
+            isConfirmed || replicas[group].core.holdsLease(now: now, liveness: context.liveness),
+            try readForPeer(
+                run, of: header.stream, group: group, isConfirmed: isConfirmed, &context)
         {
             return
         }
-        replicas[group].add(reads: run, .reads, stream: header.stream, now: context.now.boot)
+        replicas[group].add(
+            reads: run, .reads, stream: header.stream, isConfirmed: isConfirmed, now: now)
     }
 
-    /// Executes a peer's reads under the lease; the replies are provisional until the end of the turn. Returns false if
+    /// Executes a peer's reads at once; the replies are provisional until the end of the turn. Returns false if
     /// a read hit a cold value, or a key that has expired by the clock but not by the log's time; the caller then moves the whole run to
     /// the backlog.
     private mutating func readForPeer(
-        _ run: Span<UInt8>, of stream: UInt64, group: GroupID, _ context: inout NodeContext
+        _ run: Span<UInt8>, of stream: UInt64, group: GroupID, isConfirmed: Bool,
+        _ context: inout NodeContext
     ) throws(DecodeError) -> Bool {
         guard let time = replicas[group].logTime(at: context.moment)?.time else { return false }
         var reader = ByteReader(run)
@@ -261,7 +269,7 @@ extension Groups {
                 // order.
                 replicas[group].add(
                     read: command, header.first + UInt64(offset), from: header.origin, .reads,
-                    stream: stream, now: context.now.boot)
+                    stream: stream, isConfirmed: isConfirmed, now: context.now.boot)
                 continue
             }
             var status = ReplyStatus.complete
@@ -272,12 +280,12 @@ extension Groups {
                 if command.kind == .step {
                     outcome = replicas[group].read(
                         step: request[0], clock: time, limit: context.replyLimit,
-                        into: &provisional.bytes)
+                        isConfirmed: isConfirmed, into: &provisional.bytes)
                 } else if case .found(let spec) = CommandTable.resolve(request) {
                     outcome = replicas[group].read(
                         request, spec, flags: command.flags, database: Int(command.database),
                         slotsEnd: command.slotsEnd, clock: time,
-                        limit: context.replyLimit(in: group),
+                        limit: context.replyLimit(in: group), isConfirmed: isConfirmed,
                         into: &provisional.bytes)
                 } else {
                     throw .invalid("command")

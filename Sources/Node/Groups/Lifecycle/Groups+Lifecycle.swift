@@ -142,7 +142,7 @@ extension Groups {
         var raft = RaftConfiguration(id: context.id, members: founders)
         raft.electionTimeout = context.configuration.electionTimeout
         raft.retransmitTimeout = context.configuration.electionTimeout
-        raft.readLease = context.configuration.readLease
+        raft.readLease = context.configuration.usesReadLease
         context.limits.apply(to: &raft)
         raft.restartSilence = promiseLimit.recorded
         // The system group's entries are always synced (`NodeLog.write`).

@@ -423,6 +423,7 @@ enum InfoReport {
             "raft_cluster_version:\(engine.context.cluster.clusterVersion)",
             "raft_processes:\(engine.knownProcesses.map { String($0, radix: 16) }.joined(separator: "/"))",
             "raft_witness:\(engine.context.configuration.witness ? 1 : 0)",
+            "raft_read_lease:\(engine.context.configuration.usesReadLease ? 1 : 0)",
             "raft_groups:\(engine.groups.replicas.ids.count)",
             "raft_groups_active:\(engine.groups.replicas.active.count)",
             "raft_groups_retired:\(engine.context.map?.retiredGroups.count ?? 0)",

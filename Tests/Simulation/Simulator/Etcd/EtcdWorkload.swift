@@ -21,6 +21,7 @@ final class EtcdWorkload: Workload {
         let hasTrueWalls =
             options.wallOffset == 0 && options.clockRatePPM <= 200
             && !options.faults.disasters.contains { $0 == .wallJump || $0 == .wallJumpEverywhere }
+            && !options.faults.disasters.contains(.pauseMachine)
         clock.tolerance = .milliseconds(hasTrueWalls ? 100 : 1500)
         beginAnew()
     }

@@ -534,7 +534,7 @@ extension Configuration {
             ("request-timeout", "\(options.requestTimeout.milliseconds)"),
             ("follower-reads", options.followerReads ? "yes" : "auto"),
             ("leader-priority", "\(options.priority(of: node))"),
-            ("read-lease", options.readLease ? "yes" : "no"),
+            ("read-lease", options.leaseDirective),
             ("appendfsync", options.disk.mode.rawValue),
         ]
         let region = options.region(of: node)
@@ -547,6 +547,7 @@ extension Configuration {
             configuration.archive.url = "file:///archive"
             configuration.archive.interval = interval
         }
+        configuration.mayBeVirtualMachine = options.virtualMachines.contains(node)
         configuration.zone = options.zone(of: node)
         configuration.machine = options.machine(of: node)
         // These may be smaller than an operator could choose, so that their limits are reached.

@@ -131,6 +131,7 @@ struct Stage {
 
     func thaw(_ node: Int) {
         simulation.nodes[node].pausedUntil = simulation.now
+        simulation.nodes[node].clock.resume(at: simulation.now)
         simulation.thawed(node)
     }
 

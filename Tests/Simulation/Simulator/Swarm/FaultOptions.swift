@@ -16,7 +16,7 @@ public struct FaultOptions: Equatable, Sendable {
         case join, forget, wipe
         case replicate, split, merge, drain, longAbsence
         case isolateRegion, cutRegions, crashRegion, changeDistance, changePolicy
-        case clone, freezeWaiter
+        case clone, freezeWaiter, pauseMachine
 
         /// The disasters that a run draws one by one. The others
         /// are drawn later, so that old seeds keep their runs.
@@ -25,7 +25,7 @@ public struct FaultOptions: Equatable, Sendable {
                 .fullDisk, .bitRot, .join, .forget, .wipe, .cutPair, .cutOneWay, .cutGraph,
                 .wallJumpEverywhere, .replicate, .split, .merge, .drain, .longAbsence,
                 .isolateRegion, .cutRegions, .crashRegion, .changeDistance, .changePolicy, .clone,
-                .freezeWaiter,
+                .freezeWaiter, .pauseMachine,
             ]
             .contains($0)
         }
@@ -71,6 +71,7 @@ extension FaultOptions.Disaster {
         case .cutClient: [.clientCut]
         case .pause: [.pause]
         case .pauseLeader: [.leaderPaused]
+        case .pauseMachine: [.machinePaused]
         case .loopStall: [.loopStall]
         case .wallJump: [.wallJump]
         case .wallJumpEverywhere: [.wallJumpEverywhere]

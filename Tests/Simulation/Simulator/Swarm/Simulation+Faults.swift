@@ -40,6 +40,9 @@ extension Simulation {
         case .pauseLeader:
             let leader = aLeader
             freeze(leader ?? node, for: duration, as: leader == nil ? .pause : .leaderPaused)
+        case .pauseMachine:
+            let victim = faultRandom.happens(0.7) ? aLeader ?? node : node
+            if options.virtualMachines.contains(victim) { pauseMachine(victim, for: duration) }
         case .loopStall: stallLoop(of: node, for: duration)
         case .wallJump: jumpWall(of: node, duration)
         case .wallJumpEverywhere: jumpAllWalls()
@@ -163,6 +166,13 @@ extension Simulation {
         guard nodes[node].isUp else { return }
         counts.add(fault)
         nodes[node].pausedUntil = max(nodes[node].pausedUntil, now + duration)
+    }
+
+    /// Pauses the whole machine, whose clocks skip the pause.
+    func pauseMachine(_ node: Int, for duration: Interval) {
+        guard nodes[node].isUp else { return }
+        freeze(node, for: duration, as: .machinePaused)
+        nodes[node].clock.stop(at: now, until: nodes[node].pausedUntil)
     }
 
     /// A pause ended early: everything that was postponed until its end is due now.

@@ -24,6 +24,8 @@ public struct SwarmOptions: Sendable {
     public var replaceAfterSeconds = 0
     public var clients = 4
     public var readLease = true
+    /// The machines whose CPUs report a hypervisor. If there are any, `read-lease` has its default.
+    public var virtualMachines: [Int] = []
     /// `follower-reads yes` instead of `auto`.
     public var followerReads = false
     /// The share of the commands that may be slow for which a `CommandTimer` reports milliseconds; with 0 there is no timer.
@@ -231,7 +233,7 @@ public struct SwarmOptions: Sendable {
         drawDefaults(seed: seed)
     }
 
-    /// Pipeline order, clones and frozen waiters.
+    /// Pipeline order, clones, frozen waiters and virtual machines.
     private mutating func drawDefaults(seed: UInt64) {
         var random = SeededGenerator(seed: seed ^ 0x6F72_6465)
         if random.happens(0.25) {
@@ -242,6 +244,9 @@ public struct SwarmOptions: Sendable {
         guard !faults.disasters.isEmpty, nodes > 1 else { return }
         if random.happens(0.35) { faults.disasters.append(.clone) }
         if random.happens(0.35) { faults.disasters.append(.freezeWaiter) }
+        guard random.happens(0.4) else { return }
+        virtualMachines = (1...nodes + spares).filter { $0 == 1 || random.happens(0.7) }
+        faults.disasters += Array(repeating: .pauseMachine, count: 1 + faults.disasters.count / 6)
     }
 
     /// As with splits, no entries may be lost.
@@ -431,9 +436,12 @@ public struct SwarmOptions: Sendable {
             + (zones.isEmpty ? "" : "zones=\(zones.joined()) ")
     }
 
+    /// The value of `read-lease`.
+    var leaseDirective: String { !virtualMachines.isEmpty ? "auto" : readLease ? "yes" : "no" }
+
     /// A one-line summary that identifies the run's options.
     public var summary: String {
-        "nodes=\(nodes)+\(spares) groups=\(groups)x\(replicationFactor) split=\(splitSize) clients=\(clients) appendfsync=\(disk.mode.rawValue) lease=\(readLease ? "yes" : "no") "
+        "nodes=\(nodes)+\(spares) groups=\(groups)x\(replicationFactor) split=\(splitSize) clients=\(clients) appendfsync=\(disk.mode.rawValue) lease=\(leaseDirective) "
             + "near=\(followerReads ? "yes" : "auto") "
             + (priorities.isEmpty
                 ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")
@@ -482,7 +490,8 @@ public enum WorkloadKind: CaseIterable, Sendable {
         case .stale:
             StaleReadWorkload(
                 keys: 3, spansGroups: options.spansGroups,
-                spansRegions: options.regionNames.count > 1)
+                spansRegions: options.regionNames.count > 1,
+                mayClocksStop: options.faults.disasters.contains(.pauseMachine))
         case .changes: ChangesWorkload()
         case .order: OrderWorkload()
         case .etcd: EtcdWorkload(options)

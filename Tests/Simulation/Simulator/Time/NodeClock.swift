@@ -7,7 +7,8 @@ public import Bytes
 public struct NodeClock: Sendable {
     /// Parts per million by which the boot clock runs fast (positive) or slow.
     public private(set) var ratePPM: Int64
-    /// The boot clock and the true time at the last change of the rate.
+    /// The boot clock and the true time at the last change of the rate. While the clocks are stopped, the
+    /// true time is that at which they run again.
     private var anchorBoot: Int64
     private var anchorTrue: Int64
     /// Milliseconds by which the wall clock is ahead of the simulated calendar.
@@ -27,11 +28,12 @@ public struct NodeClock: Sendable {
     public func reading(at moment: Moment) -> ClockReading {
         ClockReading(
             boot: Instant(nanoseconds: boot(at: moment)),
-            wall: Self.epochMilliseconds + moment.nanoseconds / 1_000_000 + wallOffset)
+            wall: Self.epochMilliseconds + max(moment.nanoseconds, anchorTrue) / 1_000_000
+                + wallOffset)
     }
 
     private func boot(at moment: Moment) -> Int64 {
-        let elapsed = moment.nanoseconds - anchorTrue
+        let elapsed = max(0, moment.nanoseconds - anchorTrue)
         // Split so that the product stays within 64 bits for simulated days.
         let error = elapsed / 1_000_000 * ratePPM + elapsed % 1_000_000 * ratePPM / 1_000_000
         return anchorBoot + elapsed + error
@@ -41,6 +43,7 @@ public struct NodeClock: Sendable {
     public func moment(of instant: Instant, notBefore now: Moment) -> Moment {
         // Compared first: the difference to the beginning of time overflows.
         guard instant.nanoseconds > boot(at: now) else { return now }
+        let now = max(now, Moment(nanoseconds: anchorTrue))
         let missing = instant.nanoseconds - boot(at: now)
         guard missing < 1_000_000_000_000_000 else { return .never }
         // missing * 10^6 / (10^6 + rate), split so that the product stays within 64 bits.
@@ -54,8 +57,20 @@ public struct NodeClock: Sendable {
     /// Changes the rate from `moment` on.
     public mutating func setRate(ppm: Int64, at moment: Moment) {
         anchorBoot = boot(at: moment)
-        anchorTrue = moment.nanoseconds
+        anchorTrue = max(anchorTrue, moment.nanoseconds)
         ratePPM = ppm
+    }
+
+    /// Stops both clocks from `moment` until `end`, as a hypervisor can. It replaces the end of a stop that is in progress.
+    public mutating func stop(at moment: Moment, until end: Moment) {
+        anchorBoot = boot(at: moment)
+        wallOffset += max(anchorTrue, moment.nanoseconds) / 1_000_000 - end.nanoseconds / 1_000_000
+        anchorTrue = end.nanoseconds
+    }
+
+    /// Lets clocks that are stopped run again.
+    public mutating func resume(at moment: Moment) {
+        if moment.nanoseconds < anchorTrue { stop(at: moment, until: moment) }
     }
 
     /// Makes the wall clock jump by `milliseconds`, forwards or backwards.

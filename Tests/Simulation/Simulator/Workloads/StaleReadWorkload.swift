@@ -17,8 +17,12 @@ public final class StaleReadWorkload: Workload {
     /// - Parameters:
     ///   - spansGroups: whether some increments are the second key's part of a cross-group transaction.
     ///   - spansRegions: chooses bounds that a distant replica can meet.
-    public init(keys: Int, spansGroups: Bool, spansRegions: Bool = false) {
-        boundChoices = spansRegions ? [nil, 10, 100, 250, 500, 1000] : [nil, 1, 10, 100, 1000]
+    ///   - mayClocksStop: chooses no bounds, because a replica measures them with its own clock.
+    public init(
+        keys: Int, spansGroups: Bool, spansRegions: Bool = false, mayClocksStop: Bool = false
+    ) {
+        let bounds: [Int64] = spansRegions ? [10, 100, 250, 500, 1000] : [1, 10, 100, 1000]
+        boundChoices = [nil] + (mayClocksStop ? [] : bounds)
         objects = RotatingObjects(active: keys, usesMax: 120)
         self.spansGroups = spansGroups
     }
