@@ -1226,6 +1226,7 @@ components:
         remedies: { type: array, items: { type: string } }
         nodes: { type: array, items: { $ref: '#/components/schemas/NodeStatus' } }
         group_count: { type: integer }
+        majority_hosts: { type: array, items: { type: string }, description: The labels or addresses of machines that hold the majority of a group }
         copysets: { type: array, items: { type: array, items: { type: string } }, description: The names of the nodes of each }
         nodes_until_copyset: { type: [integer, 'null'], description: 'How many more nodes add write throughput; null while a witness holds groups' }
         growth: { type: string, description: The same in words }

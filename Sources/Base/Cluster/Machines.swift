@@ -18,6 +18,14 @@ extension ClusterMap {
         return count < min(replicationFactor, nodes.count) ? count : nil
     }
 
+    /// These nodes, taken from each presumed machine in turn.
+    static func alternatingMachines(_ members: [Member]) -> [Member] {
+        let turns = members.enumerated().map { at, node in
+            (turn: members[..<at].count { $0.presumedMachine == node.presumedMachine }, at: at)
+        }
+        return turns.sorted(by: <).map { members[$0.at] }
+    }
+
     /// The first of these nodes on each machine. A node without a label is a machine of its own.
     static func onePerMachine(_ members: [Member]) -> [Member] {
         var seen: Set<String> = []
@@ -26,6 +34,15 @@ extension ClusterMap {
 }
 
 extension ClusterMap.Member {
+    /// Equal for nodes that are presumably on one machine: the `host` label, or else the address. An address is weaker
+    /// evidence, since a proxy may stand for several machines. So it only makes placement prefer other nodes, as a zone does.
+    var presumedMachine: Machine { machine.isEmpty ? .address(host) : .label(machine) }
+
+    enum Machine: Hashable {
+        case label(String)
+        case address(String)
+    }
+
     /// Whether `other` is another node with the same `host` label.
     func sharesMachine(with other: Self) -> Bool {
         !machine.isEmpty && machine == other.machine && id != other.id

@@ -1,5 +1,6 @@
 /// Which nodes may hold a group together: never two of one host, witnesses only as a minority, in the regions
-/// that the policy wants, in as many zones as there are, and with no witness where a node with keys would do.
+/// that the policy wants, in as many zones as there are, then at as many addresses as there are, and with no witness
+/// where a node with keys would do.
 public struct ReplicaSetRules: Sendable {
     let replicationFactor: Int
     /// The nodes of a replica set: `replicationFactor`, if there are enough.
@@ -30,10 +31,17 @@ public struct ReplicaSetRules: Sendable {
         return others.contains { members[$0].map(own.sharesMachine) ?? false }
     }
 
-    /// How many of the others are in a node's zone.
+    /// What a shared zone adds to `crowding`: more than all shared addresses of a replica set together.
+    public static let zoneWeight = 1 << 12
+
+    /// How many of the others are in a node's zone, times `zoneWeight`, plus how many are presumably on its machine.
     public func crowding(of node: UInt16, beside others: [UInt16]) -> Int {
-        guard let zone = members[node]?.zone, !zone.isEmpty else { return 0 }
-        return neighbors(of: node, among: others).count { members[$0]?.zone == zone }
+        guard let own = members[node] else { return 0 }
+        let machine = own.presumedMachine
+        let onMachine = others.count { $0 != node && members[$0]?.presumedMachine == machine }
+        guard !own.zone.isEmpty else { return onMachine }
+        let inZone = neighbors(of: node, among: others).count { members[$0]?.zone == own.zone }
+        return inZone * Self.zoneWeight + onMachine
     }
 
     /// See `RegionRules.cost`.
@@ -97,10 +105,11 @@ public struct ReplicaSetRules: Sendable {
     func soundReplicaSet(from nodes: [UInt16]) -> [UInt16]? {
         let known = nodes.compactMap { members[$0] }
         let zones = Dictionary(grouping: known.filter { !$0.zone.isEmpty }, by: \.zone)
-        let hosts = Dictionary(grouping: known.filter { !$0.machine.isEmpty }, by: \.machine)
+        let hosts = Dictionary(grouping: known, by: \.presumedMachine)
         let sizes = Dictionary(grouping: known, by: \.region).mapValues(\.count)
         let ranked = known.map { node in
-            let (zone, host) = (zones[node.zone]?.count ?? 1, hosts[node.machine]?.count ?? 1)
+            let zone = zones[node.zone]?.count ?? 1
+            let host = hosts[node.presumedMachine]?.count ?? 1
             return (-sizes[node.region, default: 0], -zone, -host, node.id)
         }
         return [ranked.sorted(by: <).map(\.3), nodes].lazy.map(pick).first(where: isSound)

@@ -15,8 +15,25 @@ extension ClusterMap {
         var allowed = present.filter { rules.allows($0.region) }
         // The first node of a region to return must not become the only voter.
         if 2 * allowed.count < replicationFactor { allowed = [] }
-        return inTurns(allowed.isEmpty ? present : allowed).prefix(Self.systemVotersMax).map(\.id)
-            .sorted()
+        let order = inTurns(allowed.isEmpty ? present : allowed)
+        return order.prefix(systemVoterCount(among: order)).map(\.id).sorted()
+    }
+
+    /// All nodes must agree on the voters, and earlier cluster versions ignore addresses.
+    private var spreadsVotersOverAddresses: Bool { clusterVersion >= 8 }
+
+    /// As many as possible, unless only three would survive the loss of a machine, as the data groups do.
+    private func systemVoterCount(among order: [Member]) -> Int {
+        func survivesMachine(_ count: Int) -> Bool {
+            let voters = order.prefix(count)
+            return Dictionary(grouping: voters, by: \.presumedMachine).values.allSatisfy {
+                2 * $0.count < voters.count
+            }
+        }
+        let prefersThree =
+            spreadsVotersOverAddresses && replicationFactor <= 3
+            && !survivesMachine(Self.systemVotersMax) && survivesMachine(3)
+        return prefersThree ? 3 : Self.systemVotersMax
     }
 
     /// Why the system group could not move to where these values of cluster-wide directives want it; nil if it could, or
@@ -52,13 +69,15 @@ extension ClusterMap {
         return nil
     }
 
-    /// One node per machine: from each region in turn, and within a region from each zone in turn.
+    /// One node per machine: from each region in turn, within a region from each zone in turn, and within a zone from
+    /// each address in turn.
     private func inTurns(_ nodes: [Member]) -> [Member] {
         let present = Self.onePerMachine(nodes)
         let regions = Dictionary(grouping: present, by: \.region)
         let ranked = regions.flatMap { region, members in
-            let turns = members.map { node in
-                let turn = members.count { $0.zone == node.zone && $0.id < node.id }
+            let order = spreadsVotersOverAddresses ? Self.alternatingMachines(members) : members
+            let turns = order.enumerated().map { at, node in
+                let turn = order[..<at].count { $0.zone == node.zone }
                 return (away: regions.count > 1 && node.isAway ? 1 : 0, turn: turn, id: node.id)
             }
             let rank = policies.base.leaderRank(of: region)

@@ -83,7 +83,8 @@ extension PlacementPlanner {
         guard !replicaSets.contains(group.placement.target) else { return nil }
         let (own, best) = (rules.flaws(of: group.placement.target), rules.flaws(of: replicaSets[0]))
         if own.regions > best.regions { return .policy }
-        if own.crowding > best.crowding { return .sharedZone }
+        let isZoneShared = own.crowding - best.crowding > ReplicaSetRules.zoneWeight / 2
+        if own.crowding > best.crowding { return isZoneShared ? .sharedZone : .sharedMachine }
         return own.witnesses > best.witnesses ? .needlessWitness : .copyset
     }
 

@@ -126,8 +126,8 @@ extension PlacementPlanner {
             ?? others.count
     }
 
-    /// Lower is better: first the right region, then another zone than those of the others, then a node with keys,
-    /// then one of their replica set.
+    /// Lower is better: first the right region, then another zone and address than those of the others, then a node
+    /// with keys, then one of their replica set.
     private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, Int, Int, UInt16)
     {
         (

@@ -22,7 +22,7 @@ public struct PlacementPlanner {
         case receiverStalls = "receiver-stalls"
         case tooFewReplicas = "too-few-replicas"
         case tooManyReplicas = "too-many-replicas"
-        /// A `host` label has changed, so that two replicas are on one machine.
+        /// Two replicas are on one machine: a `host` label has changed, or they have the same address.
         case sharedMachine = "shared-host"
         /// The voters are not in the regions that the group's policy wants.
         case policy

@@ -125,6 +125,7 @@ extension ClusterStatus {
                 "too few nodes: \(scarceReplicas) for replication-factor \(replicationFactor). Add a node, or lower the factor"
             )
         }
+        if !isOnOneMachine { lines += machineWarnings }
         if let unmetRequirement = policy?.unmetRequirement {
             lines.append(
                 "the placement policy cannot be met: \(unmetRequirement). Add nodes, or change the policy"
@@ -200,6 +201,7 @@ extension ClusterStatus {
             "safe_to_stop_a_node": .bool(isSafeToStopNode), "advice": .string(advice),
             "writes_refused": JSON(refusals), "remedies": JSON(remedies),
             "nodes": .array(nodes.map(\.json)), "group_count": .integer(groups.count - 1),
+            "majority_hosts": JSON(majorityMachines.map(\.name)),
             "copysets": .array(copysets.map { JSON($0) }),
             "nodes_until_copyset": JSON(nodesUntilCopyset), "growth": .string(growth),
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),

@@ -168,6 +168,7 @@ struct Status: ParsableCommand {
             )
         }
         lines += status.remedies
+        if status.isOnOneMachine { lines += status.machineWarnings }
         for node in status.nodes {
             guard let problem = node.storage.flatMap({ storageProblems[$0.status] }) else {
                 continue
