@@ -16,6 +16,10 @@ public struct Configuration: Sendable, Equatable {
     public var join = false
     /// `join host:port`: members that the node asks for that, at their ports for clients.
     public var joinThrough: [Endpoint] = []
+    /// Set by the host: a record outside the data directory says that this node has been a member of a cluster.
+    public var wasMember = false
+    /// Set by the host: how long founders with empty directories wait for a surviving member to connect.
+    public var foundingDelay = Interval.seconds(0)
     /// `initial-groups`: the number of Raft groups that share the slots of a new cluster.
     public var initialGroups = 1
     /// `replication-factor`: on how many nodes each group of a new cluster is. CONFIG SET changes it for the cluster.

@@ -109,6 +109,7 @@ extension NodeHost {
             engine.outbox.arePeersNew = false
             tellPeers()
             recordJoinIfDue()
+            recordFoundingIfDue()
         }
         for dial in exchange(&engine.outbox.dials, with: []) { links.dial(dial) }
         flushLinks()

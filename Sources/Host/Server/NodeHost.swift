@@ -59,6 +59,7 @@ public final class NodeHost {
     private var archiver, follower: ArchiverSupervisor?
     private var joining: JoinRequest?
     private var mustRecordJoin = false
+    var unsavedFounding: FoundingRecord?
 
     let turn: TurnTimers
     var spare = SpareLists()
@@ -176,6 +177,12 @@ public final class NodeHost {
         guard mustRecordJoin, engine.memberIDs.count > 1 else { return }
         mustRecordJoin = false
         Self.recordJoin(in: configurationFile, log)
+    }
+
+    /// Blocks the loop for one sync, once: in the turn in which the node becomes a member, before it replies to any write.
+    func recordFoundingIfDue() {
+        guard !engine.memberIDs.isEmpty else { return }
+        unsavedFounding.take()?.save(log)
     }
 
     /// Lets a node that has run alone take others in. This blocks the loop for one sync.

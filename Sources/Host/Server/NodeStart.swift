@@ -93,6 +93,12 @@ extension NodeHost {
         let snapshots = try listSnapshots(places.directory, configuration, log)
         try requireFiles(
             in: places.directory, configuration, isLogEmpty: recovered.isEmpty, hasPeers: hasPeers)
+        let founding = FoundingRecord(
+            node: configuration.nodeName, directory: configuration.dir, configurationFile: file)
+        if Engine.isInNoCluster(recovered.nodeRecords) {
+            try founding.restrain(&configuration, log)
+            configuration.foundingDelay = foundingDelay(among: configuration.members)
+        }
         let store = try StoreDirectory(in: places.directory, configuration)
         if store != nil {
             log.notice("store-opened engine=\(configuration.storage.engine.rawValue)")
@@ -126,7 +132,16 @@ extension NodeHost {
             configuration, file: file, sink: sink, loop, places, liveness, store, history,
             engine)
         hasStarted = true
+        host.unsavedFounding = founding
+        host.recordFoundingIfDue()
         return host
+    }
+
+    /// Long enough for a surviving member to dial several times. A node that runs alone does not listen for peers.
+    private static func foundingDelay(among founders: [InitialMember]) -> Interval {
+        guard founders.count > 1 else { return .seconds(0) }
+        return founders.allSatisfy { BindAddress.isLocal($0.host) }
+            ? .milliseconds(500) : .seconds(4)
     }
 
     private static func coldTier(

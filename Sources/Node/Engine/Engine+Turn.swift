@@ -389,6 +389,7 @@ extension Engine {
         if isFull {
             deadlines.add(
                 membership.leadersDeadline(groups.replicas, peers, context), isStored: true)
+            deadlines.add(membership.foundsAt, isStored: true)
             deadlines.add(peers.nextDeadline(context), isStored: true)
             deadlines.add(cuts.nextDeadline(now: context.now.boot), isStored: true)
             // Turns continue while the host's sockets linger.

@@ -335,6 +335,11 @@ public struct Engine: ~Copyable {
         return history.admitted?.count ?? 0
     }
 
+    /// Whether a node's own records show that it has neither joined a cluster nor begun to found one.
+    public static func isInNoCluster(_ records: [[UInt8]]) -> Bool {
+        (try? NodeHistory(records)).map { $0.map == nil && $0.admitted == nil } ?? false
+    }
+
     /// Whether a node's own records say that its log was truncated, and that some group has not yet restored the lost entries.
     public static func isUnderRepair(in records: [[UInt8]]) -> Bool {
         (try? NodeHistory(records))?.distrusted.isEmpty == false

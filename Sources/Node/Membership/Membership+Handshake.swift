@@ -28,7 +28,7 @@ internal import Settings
 /// It records the identities of all these directories before it does anything else. A directory
 /// that was lost comes back with another identity, so it cannot vote a second time in the same
 /// cluster. A node that only lost power before it recorded anything still has its identity, and
-/// joins.
+/// joins. Empty directories alone do not prove that there is no cluster: see `Membership+FormerMembers.swift`.
 extension Membership {
     /// A connection was opened.
     public func linkOpened(
@@ -64,7 +64,10 @@ extension Membership {
         let isClaimed = !peers.links.claims(to: peer).isEmpty
         if isClaimed, !wasOpen { noteUnverified(at, &peers, &context) }
         // Do not dial when another link has replaced this one: the two would close each other forever.
-        if id < peer && peers[at].link == nil || isClaimed, status.expulsion == nil {
+        if peers[at].link == nil, !wasOpen || peers[at].lastRefusal.isEmpty, hasLostFounders(peers)
+        {
+            dialSoon(at, &peers, now: context.now.boot)
+        } else if id < peer && peers[at].link == nil || isClaimed, status.expulsion == nil {
             peers.dialAgain(at, now: context.now.boot)
         }
     }
@@ -155,8 +158,8 @@ extension Membership {
         sendHelloAgain(&peers, context)
     }
 
-    /// Handles a repeated hello from an admitted peer. Only its log state (`mayLackEntries`, gaps), its capacity and
-    /// some settings may have changed. Throws if the boot number, store id or node id differs.
+    /// Handles a repeated hello from an admitted peer. Only its log state (`mayLackEntries`, gaps), its capacity, some
+    /// settings and its willingness to found may have changed. Throws if the boot number, store id or node id differs.
     mutating func renew(
         _ hello: Hello, of peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) throws(DecodeError) {
@@ -199,8 +202,7 @@ extension Membership {
         }
         if let map = map { return judge(hello, by: map, dialed: dialed, context) }
         // This node is waiting for SKEIN.MEET, or has lost its directory: it can only join as a new member.
-        let isFounder = hello.admitted.contains(identity.admitted)
-        if status.membership == .empty, hello.membership == .bound, !isFounder { return .hold }
+        if isFromExistingCluster(hello) { return .hold }
         if let reason = objection(to: hello, dialed: dialed, context) { return .refuse(reason) }
         return compareSkipLists(hello, context)
     }
@@ -332,6 +334,10 @@ extension Membership {
     mutating func admit(
         _ hello: Hello, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
     ) {
+        if isFromExistingCluster(hello) {
+            let evidence = "its peer \(hello.name.printable) already belongs to a cluster"
+            refuseToFound(because: evidence, &peers, &context)
+        }
         let verdict = judge(hello, dialed: peers.links[index].dialed, context)
         switch checkAddress(verdict, hello, over: index, &peers, &context) {
         case .admit: break
@@ -339,7 +345,6 @@ extension Membership {
         case .hold:
             peers.links[index].hold(hello)
             context.reconcile(at: context.now.boot)
-            if map == nil { considerWaiting(hello, &context) }
             return
         case .refuse(let reason):
             endJoin(
@@ -384,7 +389,7 @@ extension Membership {
         if peers[at].lastRefusal.isEmpty {
             context.log(.notice, "peer-connected peer=\(hello.name) membership=\(hello.membership)")
         }
-        if status.membership == .empty { considerBootstrap(peers, &context) }
+        if status.membership == .empty { founderLinked(hello, peers, &context) }
         context.liveness.setRegion(hello.region, of: peer, own: context.configuration.region)
         context.liveness.linkUp(to: peer)
         tellMap(index, &peers)
@@ -404,14 +409,6 @@ extension Membership {
         guard status.mute(reason) else { return }
         context.liveness.takePart(false)
         context.log(.warning, "mute reason=\"\(reason)\"")
-    }
-
-    /// Mutes this node when a member of an existing cluster does not know its directory.
-    private mutating func considerWaiting(_ hello: Hello, _ context: inout NodeContext) {
-        guard !context.configuration.join, !hello.admitted.isEmpty else { return }
-        becomeMute(
-            "this node's data directory is empty, but its peer \(hello.name) already belongs to a cluster: this node waits to join again with a new node id",
-            &context)
     }
 
     /// Starts the bootstrap when all members' directories are empty, or joins a bootstrap in progress.
@@ -435,6 +432,7 @@ extension Membership {
                 guard let hello = peer.hello, hello.membership == .empty else { return }
                 found.append(Admitted(node: peer.id.raw, storeID: hello.storeID))
             }
+            guard hasAwaitedSurvivors(context) else { return }
             if let reason = objectionToWitnesses(peers, context) {
                 return context.log(.warning, "bootstrap-refused reason=\"\(reason)\"")
             }

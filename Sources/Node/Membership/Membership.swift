@@ -66,6 +66,8 @@ public struct Membership: ~Copyable {
     var vacatedAt = Instant(nanoseconds: .min)
     /// A link that was opened before this time may have been sent an outdated hello.
     var helloChangedAt = Instant(nanoseconds: .min)
+    /// When this node may begin a bootstrap; in the distant future unless it is waiting only for that.
+    public internal(set) var foundsAt = Instant.distantFuture
     /// The version of the system group's map that this node examined last.
     var examinedVersion = 0
     /// The group for which `repair-needs-memory` was logged last.
@@ -123,6 +125,12 @@ public struct Membership: ~Copyable {
         }
         if context.configuration.join, status.membership == .empty {
             becomeMute(Self.waitsToBeMet, &context)
+        }
+        if context.configuration.wasMember {
+            refuseToFound(because: "it has been a member of a cluster", &peers, &context)
+        }
+        if hasLostFounders(peers) {
+            for at in peers.indices { peers.dial(at, at: context.now.boot) }
         }
         if let map = map { context.configuration.replicationFactor = map.replicationFactor }
     }
@@ -206,6 +214,10 @@ public struct Membership: ~Copyable {
             considerCurrency(&context)
         }
         watchClocks(&control, peers, &context)
+        if foundsAt <= context.now.boot {
+            considerBootstrap(peers, &context)
+            foundsAt = .distantFuture
+        }
         considerGenesis(&control, peers, &context)
         considerSpace(&control, peers, &context)
     }

@@ -89,10 +89,17 @@ struct MembershipStatus {
         return true
     }
 
+    /// Lets a founder take part after all.
+    mutating func unmute() {
+        invariant(mayEnter, "a member or an expelled node stops being mute")
+        muteReason = nil
+    }
+
     /// Ends this node's membership, even one that was about to begin. The caller mutes the node.
     mutating func expel(_ reason: Expulsion) {
         invariant(expulsion == nil, "a node was expelled twice")
         expulsion = reason
+        muteReason = nil
         pending = nil
     }
 

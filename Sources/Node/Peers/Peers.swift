@@ -205,6 +205,9 @@ public struct Peers: ~Copyable {
     /// Updates the fields of an admitted peer's hello that can change while it runs.
     public mutating func renewed(_ at: Int, by hello: Hello) {
         invariant(all[at].hello?.boot == hello.boot, "a hello of another start is renewed")
+        if all[at].hello?.membership == .empty, hello.membership == .mute {
+            all[at].hello?.membership = .mute
+        }
         all[at].hello?.mayLackEntries = hello.mayLackEntries
         all[at].hello?.knownGaps = hello.knownGaps
         all[at].hello?.logSpace = hello.logSpace

@@ -25,6 +25,14 @@ extension Scenario {
         Scenario(
             "wiped-majority", "two wiped nodes do not found a second cluster", play: wipedMajority),
         Scenario(
+            "missing-volumes",
+            "all volumes are missing: one founding record prevents a second cluster",
+            play: missingVolumes),
+        Scenario(
+            "wiped-founders",
+            "wiped founders without a record found nothing while a later member reaches one of them",
+            options: withSpares, play: wipedFounders),
+        Scenario(
             "interrupted-genesis", "power fails at every moment of the first start",
             play: interruptedGenesis),
         Scenario(
@@ -96,6 +104,54 @@ extension Scenario {
         }
         try stage.expect(stage.leader() == nil, "a majority of wiped nodes elected a leader")
         stage.simulation.isBeyondRepair = true
+    }
+
+    /// Takes the volumes of the three founders away, starts them, and expects no cluster. Then gives the volumes back.
+    private static func startWithoutVolumes(_ stage: Stage, beforeStart: () -> Void)
+        throws(ScenarioError)
+    {
+        let founders = (1...3).map { stage.simulation.nodes[$0] }
+        try stage.call(1, to: try stage.waitForLeader(), ClientCommand("SET", "m", "1"))
+        for node in founders { stage.kill(node.number) }
+        let volumes = founders.map { ($0.disk, $0.snapshots) }
+        for node in founders { stage.simulation.wipe(node.number) }
+        stage.met("directories lost", times: founders.count)
+        beforeStart()
+        let foundings = founders.map { $0.eventCounts["bootstrap"] }
+        for node in founders { stage.start(node.number) }
+        stage.pass(.seconds(10))
+        try stage.expect(
+            founders.map { $0.eventCounts["bootstrap"] } == foundings,
+            "empty directories founded a second cluster")
+        for (node, volume) in zip(founders, volumes) {
+            stage.kill(node.number)
+            (node.disk, node.snapshots) = volume
+        }
+        for node in stage.nodes { stage.rejoin(node) }
+        for node in founders { stage.start(node.number) }
+        let read = try stage.call(2, to: try stage.waitForLeader(), ClientCommand("GET", "m"))
+        try stage.expect(read == .bulk([UInt8(ascii: "1")]), "with the volumes: \(read.summary)")
+    }
+
+    private static func missingVolumes(_ stage: Stage) throws(ScenarioError) {
+        try startWithoutVolumes(stage) { stage.simulation.nodes[2].hasFoundingRecord = true }
+    }
+
+    private static func wipedFounders(_ stage: Stage) throws(ScenarioError) {
+        let simulation = stage.simulation
+        _ = try stage.waitForLeader()
+        simulation.join()
+        try finishOperations(stage)
+        guard let survivor = simulation.presentNodes.last, survivor > 3 else {
+            throw .broken("no node has joined")
+        }
+        try startWithoutVolumes(stage) {
+            for node in 1...3 { simulation.nodes[node].foundingDelay = .seconds(2) }
+            for node in 1...2 {
+                stage.block(from: survivor, to: node)
+                stage.block(from: node, to: survivor)
+            }
+        }
     }
 
     /// Each round has a new cluster. After `round` steps, power fails at all nodes or at one.

@@ -75,6 +75,32 @@ import Testing
         #expect(cluster.dials < 40, "\(cluster.dials) dials")
     }
 
+    @Test func `a founder that a later member has muted still joins the cluster that it founded`()
+        throws
+    {
+        let cluster = try EngineCluster()
+        for node in 0..<3 { cluster.stop(node) }
+        for node in 0..<3 { cluster.wipe(node) }
+        // n3 reports its empty directory, and stops before it has recorded the bootstrap.
+        cluster.nodes[2].configuration.foundingDelay = .seconds(60)
+        cluster.replace = { frame, _, to in to == 2 ? nil : frame }
+        for node in 0..<3 { try cluster.start(node) }
+        cluster.run(milliseconds: 500)
+        cluster.stop(2)
+        cluster.replace = nil
+        #expect(cluster.run(until: { cluster.isServing() }))
+        let later = try cluster.addNode()
+        let client = try cluster.open(0)
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.MEET 10.0.0.4 7000 17000\r\n", client) == nil)
+        #expect(cluster.run(until: { cluster.nodes[later].process?.engine.muteReason == nil }))
+        for node in 0..<2 { cluster.stop(node) }
+        try cluster.start(2)
+        #expect(cluster.run(until: { cluster.nodes[2].process?.engine.muteReason != nil }))
+        for node in 0..<2 { try cluster.start(node) }
+        #expect(cluster.run(until: { cluster.nodes[2].process?.engine.memberIDs.count == 4 }))
+        #expect(cluster.nodes[2].id == NodeID(3))
+    }
+
     @Test func `a node that restarts before genesis takes part again`() throws {
         let cluster = try EngineCluster()
         cluster.stop(2)

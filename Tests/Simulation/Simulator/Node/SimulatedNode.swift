@@ -17,6 +17,9 @@ final class SimulatedNode {
     var isToBeUpgraded = false
     /// The node waits for SKEIN.MEET instead of founding the cluster.
     var joins = false
+    /// Its host has recorded, outside the data directory, that it has been a member.
+    var hasFoundingRecord = false
+    var foundingDelay = Interval.seconds(0)
     /// What its next process has in its file, besides or instead of `SwarmOptions.directives`.
     var directives: [String: String] = [:]
     /// Its node id in the cluster; 0 if it never had one.

@@ -129,6 +129,8 @@ final class SimulatedProcess {
         var configuration = try Configuration.simulated(
             node: node.configuredAs ?? node.number, joins: node.joins, options: options,
             directives: node.directives)
+        configuration.wasMember = node.hasFoundingRecord
+        configuration.foundingDelay = node.foundingDelay
         let store = SimulatedStore()
         var tier: ColdTier?
         if options.tiering.chance > 0, node.mayTier, !configuration.witness,

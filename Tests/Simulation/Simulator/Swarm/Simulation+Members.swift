@@ -66,6 +66,8 @@ extension Simulation {
         let node = faultRandom.pick(present)
         kill(node, powerCut: false, downtime)
         wipe(node)
+        // The machine may have been replaced, too.
+        nodes[node].hasFoundingRecord = nodes[node].life.isMultiple(of: 2)
         // With its own configuration it would found a new cluster.
         if options.nodes == 1 { nodes[node].joins = true }
         operations.wiped = node
