@@ -1,5 +1,5 @@
 # An image with the Debian package (a node, the administration tool, the HTTP gateway, the S3 client, the Kubernetes
-# operator) and redis-cli. Build it in the repository's folder:
+# operator), redis-cli and curl. Build it in the repository's folder:
 #
 #   docker build -f conf/docker/Dockerfile -t skein --build-arg SKEIN_COMMIT="$(git rev-parse --short=12 HEAD)" .
 #
@@ -25,9 +25,9 @@ FROM $BASE
 RUN --mount=type=bind,from=packages,target=/mnt \
     groupadd --gid 1000 skein \
     && useradd --uid 1000 --gid skein --no-create-home --home-dir /data --shell /usr/sbin/nologin skein \
-    && install -d -m 0700 -o skein -g skein /data /secret \
+    && install -d -m 0700 -o skein -g skein /data /founding /secret \
     && apt-get update \
-    && DEBIAN_FRONTEND=noninteractive apt-get install -y --install-recommends /mnt/skein_*.deb redis-tools \
+    && DEBIAN_FRONTEND=noninteractive apt-get install -y --install-recommends /mnt/skein_*.deb curl redis-tools \
     && apt-get clean \
     && rm -rf /var/lib/apt/lists/*
 # Whatever the umask of the clone was.
@@ -36,7 +36,9 @@ COPY --chmod=644 conf/docker/skein.conf /etc/skein/skein.conf
 
 # A number, so that Kubernetes can tell that it is not root.
 USER 1000:1000
-VOLUME /data
+VOLUME /data /founding
+# While this file exists, the node founds no cluster on an empty /data.
+ENV SKEIN_FOUNDING_FILE=/founding/record
 WORKDIR /data
 # Clients, other nodes, HTTP.
 EXPOSE 6379 16379 8081

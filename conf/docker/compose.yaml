@@ -23,6 +23,7 @@ services:
     command: [--node-name, node1, --initial-cluster, *members, --http-port, "8081",
               --cluster-secret-file, /secret/cluster.secret]
     ports: ["127.0.0.1:7001:6379", "127.0.0.1:8081:8081"]
+    environment: {SKEIN_FOUNDING_FILE: /founding/node1}
     volumes: ["node1:/data"]
 
   node2:
@@ -31,6 +32,7 @@ services:
     command: [--node-name, node2, --initial-cluster, *members, --http-port, "8081",
               --cluster-secret-file, /secret/cluster.secret]
     ports: ["127.0.0.1:7002:6379", "127.0.0.1:8082:8081"]
+    environment: {SKEIN_FOUNDING_FILE: /founding/node2}
     volumes: ["node2:/data"]
 
   node3:
@@ -39,10 +41,13 @@ services:
     command: [--node-name, node3, --initial-cluster, *members, --http-port, "8081",
               --cluster-secret-file, /secret/cluster.secret]
     ports: ["127.0.0.1:7003:6379", "127.0.0.1:8083:8081"]
+    environment: {SKEIN_FOUNDING_FILE: /founding/node3}
     volumes: ["node3:/data"]
 
 volumes:
   secret:
+  # Keeps nodes whose volumes are missing from founding a second cluster.
+  founding:
   node1:
   node2:
   node3:

@@ -8,7 +8,7 @@ services:
       args:
         SKEIN_COMMIT: ${SKEIN_COMMIT:-unknown}
     restart: unless-stopped
-    volumes: ["secret:/secret:ro"]
+    volumes: ["secret:/secret:ro", "founding:/founding"]
     # A node stops within three seconds; the rest is for slow disks.
     stop_grace_period: 30s
     read_only: true

@@ -1,8 +1,6 @@
 # Rendered from the Helm chart in conf/helm/skein: scripts/test render
 # Make the nodes' secret first:
 #   kubectl create secret generic skein --from-literal=cluster.secret="$(openssl rand -hex 32)"
-# Once all nodes are ready, change the container's args to [--join, "yes"] and apply this again. Otherwise, if the nodes
-# all lose their volumes, they found a new, empty cluster.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -18,6 +16,48 @@ data:
     dir /data
     cluster-secret-file /secret/cluster.secret
     http-port 8081
+---
+# Each node adds its name here before it serves clients, and founds no cluster afterwards. The chart sets no data, so
+# that an upgrade keeps the names.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: skein-founding
+  labels:
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/instance: skein
+    app.kubernetes.io/version: "0.2.0"
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: skein-founding
+  labels:
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/instance: skein
+    app.kubernetes.io/version: "0.2.0"
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [skein-founding]
+    verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: skein-founding
+  labels:
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/instance: skein
+    app.kubernetes.io/version: "0.2.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: skein-founding
+subjects:
+  # Without a namespace, it is that of the binding.
+  - kind: ServiceAccount
+    name: default
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -173,6 +213,8 @@ spec:
           value: skein-headless
         - name: SKEIN_STOP_WAIT
           value: "300"
+        - name: FOUNDING_CONFIGMAP
+          value: skein-founding
         image: skein:0.2.0
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -231,6 +273,8 @@ spec:
           name: secret
         - mountPath: /run/skein
           name: run
+        - mountPath: /run/api
+          name: api
       enableServiceLinks: false
       securityContext:
         fsGroup: 1000
@@ -267,6 +311,13 @@ spec:
       - emptyDir:
           medium: Memory
         name: run
+      - name: api
+        projected:
+          sources:
+          - serviceAccountToken:
+              path: token
+          - configMap:
+              name: kube-root-ca.crt
   volumeClaimTemplates:
     - metadata:
         name: data

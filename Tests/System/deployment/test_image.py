@@ -116,7 +116,7 @@ def check_programs(deployment):
         expect_output(deployment.run(program, "--help"), "USAGE: " + program, program + " starts")
     expect_output(deployment.run("skein-s3"), "S3 client", "skein-s3 starts", code=2)
     expect_output(deployment.run("cat", "/usr/share/doc/skein/copyright"), "liblua", "the notices of the linked libraries are there")
-    expect_output(deployment.run("sh", "-c", "for tool in awk date find getent grep od sed seq sleep sync tr; do command -v $tool || exit; done"),
+    expect_output(deployment.run("sh", "-c", "for tool in awk curl date find getent grep od sed seq sleep sync tr; do command -v $tool || exit; done"),
                   "", "the tools of skein-pod are there")
     expect_output(deployment.run("sh", "-c", "openssl crl2pkcs7 -nocrl -certfile %s | openssl pkcs7 -print_certs -noout" % AUTHORITIES),
                   "Amazon Root CA 1", "the image trusts Amazon's CA")

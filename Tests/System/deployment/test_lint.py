@@ -66,7 +66,7 @@ def check_schemas(manifests):
 def test_manifests(values):
     manifests = list(yaml.safe_load_all(render(values)))
     check_schemas(manifests)
-    of_kind = {manifest["kind"]: manifest for manifest in manifests}
+    of_kind = {manifest["kind"]: manifest for manifest in manifests if not manifest["metadata"]["name"].endswith("-founding")}
     for port in values.get("etcdPorts", {}).values():
         naming = {manifest["kind"] for manifest in manifests if re.search(r"\b%d\b" % port, str(manifest))}
         assert {"ConfigMap", "NetworkPolicy", "Service", "StatefulSet"} <= naming, port
@@ -124,8 +124,6 @@ def default_manifests():
     return """# Rendered from the Helm chart in conf/helm/skein: scripts/test render
 # Make the nodes' secret first:
 #   kubectl create secret generic skein --from-literal=cluster.secret="$(openssl rand -hex 32)"
-# Once all nodes are ready, change the container's args to [--join, "yes"] and apply this again. Otherwise, if the nodes
-# all lose their volumes, they found a new, empty cluster.
 """ + render({"clusterSecret": {"existingSecret": "skein"}})
 
 

@@ -46,17 +46,19 @@ done
     # Like systemd, it runs the unit's command as its user, with a read-only /etc, and waits for READY=1.
     "systemctl": "#!" + sys.executable + """
 import os, pathlib, re, select, signal, socket, subprocess, sys
-unit = dict(re.findall(r"(?m)^(\\w+)=(.*)", pathlib.Path("/lib/systemd/system/%s.service" % sys.argv[-1]).read_text()))
+settings = re.findall(r"(?m)^(\\w+)=(.*)", pathlib.Path("/lib/systemd/system/%s.service" % sys.argv[-1]).read_text().replace("%N", sys.argv[-1]))
+unit = dict(settings)
 record = pathlib.Path("/run/pid")
 if sys.argv[1] == "stop":
     process = os.pidfd_open(int(record.read_text()))
     signal.pidfd_send_signal(process, signal.SIGTERM)
     select.select([process], [], [])
     sys.exit()
-subprocess.run(["install", "-d", "-o", unit["User"], "-m", unit["StateDirectoryMode"], "/var/lib/" + unit["StateDirectory"]], check=True)
+folders = ["/var/lib/" + value for name, value in settings if name == "StateDirectory"]
+subprocess.run(["install", "-d", "-o", unit["User"], "-m", unit["StateDirectoryMode"], *folders], check=True)
 notices = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 notices.bind("\\0notices")
-launch = "mount -o remount,bind,ro /etc && exec setpriv --reuid {User} --regid {Group} --clear-groups {ExecStart}".format(**unit)
+launch = "mount -o remount,bind,ro /etc && exec setpriv --reuid {User} --regid {Group} --clear-groups env {Environment} {ExecStart}".format(**unit)
 node = subprocess.Popen(["unshare", "--mount", "sh", "-c", launch], stdin=subprocess.DEVNULL, stdout=open("node.log", "a"),
                         stderr=subprocess.STDOUT, cwd=unit["WorkingDirectory"], env={"NOTIFY_SOCKET": "@notices", "PATH": os.environ["PATH"]})
 record.write_text(str(node.pid))
@@ -74,6 +76,7 @@ curl -sS --cacert ca.crt https://10.0.0.1:8081/  # <title>
 redis-cli --tls --cacert ca.crt -h 10.0.0.1 GET shop:greeting  # NOAUTH
 redis-cli -h 10.0.0.1 PING || echo refused  # refused
 ssh 10.0.0.1 'grep -rl greeting /var/lib/skein' || [ $? != 1 ] || echo encrypted disk  # encrypted disk
+ssh 10.0.0.1 'cat /var/lib/skein-founding/skein-server'  # has been a member
 grep -rl greeting /var/backups/skein || [ $? != 1 ] || echo encrypted backups  # encrypted backups
 """
 

@@ -53,7 +53,7 @@ def test_scaling(site):
 
 @slow
 def test_losing_all_volumes(site):
-    """Founders start an empty cluster, until the step that docs/operating/deployment.md prescribes."""
+    """The record in the ConfigMap outlives the volumes and the pods."""
     def replies(*command):
         return [site.exec(pod, "redis-cli", *command, code=None).strip() for pod in PODS]
 
@@ -64,15 +64,15 @@ def test_losing_all_volumes(site):
         wait(lambda: replies("PING") == ["PONG"] * 3, "the nodes run")
 
     release = Release(site)
-    assert replies("SET", "lost", "value") == ["OK"] * 3
-    wipe(PODS)
-    wait(lambda: replies("SET", "kept", "value") == ["OK"] * 3, "a second cluster accepts writes")
-    assert replies("EXISTS", "lost") == ["0"] * 3
-
-    release.follow("kubectl patch")
+    assert replies("SET", "kept", "value") == ["OK"] * 3
     wipe(PODS[:1])
     wait(lambda: replies("GET", "kept") == ["value"] * 3, "the emptied node has joined again")
     wipe(PODS)
+    site.kubectl("delete", "pod", "--grace-period=1", *PODS)
+    wait(lambda: replies("PING") == ["PONG"] * 3, "new pods run")
     time.sleep(10)  # far longer than founding takes
     refusals = replies("SET", "key", "value")
-    assert all(reply.startswith("CLUSTERDOWN") for reply in refusals), refusals
+    assert all(reply.startswith("CLUSTERDOWN") and "has been a member" in reply for reply in refusals), refusals
+
+    release.follow("skein-founding")
+    assert [replies("EXISTS", "kept"), replies("SET", "key", "value")] == [["0"] * 3, ["OK"] * 3], "the cluster has started afresh"

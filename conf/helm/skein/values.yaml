@@ -16,8 +16,9 @@ fullnameOverride: ""
 # in docs/operating/deployment.md: a node must be added to the cluster, and removed from it, by a command.
 replicaCount: 3
 
-# Set this to true as soon as all nodes have been ready once. DANGER: until then, nodes that all lose their volumes
-# found a new, empty cluster, which accepts writes.
+# The nodes record in a ConfigMap that their cluster exists, so that they found no second one on empty volumes. You may
+# set this to true once all nodes have been ready: they then need no access to the Kubernetes API, and a change of
+# replicaCount does not restart them.
 founded: false
 
 # More directives for the nodes, one per line; conf/skein.conf explains them. A change restarts the nodes, one after
@@ -38,7 +39,8 @@ extraVolumeMounts: []
 extraEnv: []
 
 serviceAccount:
-  # An existing account, whose web identity gives access to an archive in S3. Empty: the namespace's default
+  # An existing account, whose web identity gives access to an archive in S3. Empty: the namespace's default.
+  # Unless founded is true, the chart lets it read and change one ConfigMap.
   name: ""
 
 service:

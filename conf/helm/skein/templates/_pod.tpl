@@ -16,6 +16,13 @@ in Sources/Operator/Manifests, and ManifestTests fails if they differ.
 {{- $wait := dict "name" "SKEIN_STOP_WAIT" "value" (.Values.stopWaitSeconds | int | toString) }}
 {{- $_ = set $node "env" (concat $node.env (list $wait) (.Values.extraEnv | default list)) }}
 {{- $_ = set $node "volumeMounts" (concat $node.volumeMounts (.Values.extraVolumeMounts | default list)) }}
+{{- if not .Values.founded }}
+{{- $_ = set $node "env" (append $node.env (dict "name" "FOUNDING_CONFIGMAP" "value" (printf "%s-founding" $name))) }}
+{{- $_ = set $node "volumeMounts" (append $node.volumeMounts (dict "name" "api" "mountPath" "/run/api")) }}
+{{- $token := dict "serviceAccountToken" (dict "path" "token") }}
+{{- $authority := dict "configMap" (dict "name" "kube-root-ca.crt") }}
+{{- $_ = set $pod "volumes" (append $pod.volumes (dict "name" "api" "projected" (dict "sources" (list $token $authority)))) }}
+{{- end }}
 {{- with .Values.resources }}{{ $_ = set $node "resources" . }}{{ end }}
 {{- with .Values.httpPort }}
 {{- $_ = set $node "ports" (append $node.ports (dict "name" "http" "containerPort" .)) }}
