@@ -8,9 +8,12 @@ internal import ToolSupport
 /// The source continues changing, so a key that differs is only a suspect. Suspects are compared again when more of the stream is
 /// applied, and for the last time while the source's writes are paused. So that pause depends on the number of hot keys, and
 /// not on the size of the data.
+///
+/// A key counts as missing only if the source has replied so, about that key in that database. Any other reply, or none, throws.
 final class Comparison {
     /// What one side has for a key.
     private struct Copy {
+        /// Nil if the key is missing.
         let payload: [UInt8]?
         /// In milliseconds since 1970; negative for none.
         let expiry: Int64
@@ -30,6 +33,8 @@ final class Comparison {
     private let acceptsLikeness: Bool
     /// The documents that were only alike.
     private(set) var alike: Set<KeyName> = []
+    /// The source's streams. Their idempotent producers are not compared.
+    private(set) var streams: Set<KeyName> = []
 
     init(_ source: Source, _ target: ImportTarget, acceptsLikeness: Bool = false) {
         self.acceptsLikeness = acceptsLikeness
@@ -40,7 +45,7 @@ final class Comparison {
     /// Throws if the source's user may not send what a comparison needs, so that this is known before anything is copied.
     func checkPermissions() throws {
         let commands =
-            Self.select(0, source) + [words("SCAN", "0", "COUNT", "1")]
+            [words("SELECT", "0"), words("SCAN", "0", "COUNT", "1")]
             + ["DUMP", "EXISTS", source.knowsExpiryTimes ? "PEXPIRETIME" : "PTTL"].map {
                 words($0) + [ImportState.key]
             } + (source.hasFunctions ? [words("FUNCTION", "LIST")] : [])
@@ -66,13 +71,7 @@ final class Comparison {
             // A source may have fewer databases, and refuse SELECT.
             for primary in source.primaries
             where try primary.connection.info("keyspace")["db\(database)"] != nil {
-                try forEachPage(
-                    in: database,
-                    from: {
-                        try primary.connection.call(all: Self.select(database, source) + [$0]).last
-                            ?? .null
-                    }
-                ) {
+                try forEachPage(in: database, from: { try primary.read([$0], in: database)[0] }) {
                     suspects.formUnion(try differing($0, in: database).keys)
                     comparedCount += $0.count
                     try meanwhile()
@@ -97,7 +96,7 @@ final class Comparison {
         var cursor = Array("0".utf8)
         repeat {
             let page = try call(words("SCAN") + [cursor] + words("COUNT", "\(Self.pageKeys)"))
-            guard let next = page.elements.first?.bytes else {
+            guard page.elements.count == 2, let next = page.elements[0].bytes else {
                 throw ImportTarget.Refusal(description: "the source refuses SCAN: \(page.summary)")
             }
             cursor = next
@@ -157,21 +156,22 @@ final class Comparison {
         var found: [KeyName: Copy] = [:]
         var documents: [[UInt8]] = []
         for (at, name) in names.enumerated() {
-            let (original, own) = (
-                copy(theirs[at][...], at: time), copy(ours[2 * at...2 * at + 1], at: time)
-            )
-            // A type that Skein does not have was named, and left out, when it arrived.
-            guard let wanted = try? digest(original, at: time) else {
-                unsupported.insert(KeyName(database: database, name: name))
+            let key = KeyName(database: database, name: name)
+            let original = try copy(of: name, from: theirs[at], at: time)
+            let value: DumpedValue?
+            do { value = try original.payload.map { try DumpedValue(payload: $0.span) } } catch {
+                unsupported.insert(key)
                 continue
             }
-            let value = ours[2 * at].number.map { UInt64(bitPattern: $0) }
-            let held = digest(value, expiry: own.expiry, at: time)
+            unsupported.remove(key)
+            if value?.typeName == "stream" { streams.insert(key) }
+            let wanted = digest(value?.digest(at: time), expiry: original.expiry, at: time)
+            let held = digest(
+                ours[2 * at].number.map { UInt64(bitPattern: $0) },
+                expiry: absolute(ours[2 * at + 1].number ?? -1, at: time), at: time)
             guard wanted != held else { continue }
-            found[KeyName(database: database, name: name)] = original
-            if acceptsLikeness, wanted.last == held.last, let payload = original.payload,
-                (try? DumpedValue(payload: payload.span))?.typeName == "ReJSON-RL"
-            {
+            found[key] = original
+            if acceptsLikeness, wanted.last == held.last, value?.typeName == "ReJSON-RL" {
                 documents.append(name)
             }
         }
@@ -186,20 +186,25 @@ final class Comparison {
         return found
     }
 
-    private func copy(_ replies: ArraySlice<ParsedReply>, at time: Int64) -> Copy {
-        let number = replies.last?.number ?? -1
-        return Copy(
-            payload: replies.first?.bytes,
-            expiry: number >= 0 && !source.knowsExpiryTimes ? time + number : number)
+    /// - Parameter replies: to DUMP, and to PEXPIRETIME or PTTL.
+    private func copy(of name: [UInt8], from replies: [ParsedReply], at time: Int64) throws -> Copy
+    {
+        switch (replies[0], replies[1]) {
+        // The key may expire between the two commands, even while writes are paused.
+        case (.null, .integer), (.bulk, .integer(-2)): return Copy(payload: nil, expiry: -1)
+        case (.bulk(let payload), .integer(let expiry)):
+            return Copy(payload: payload, expiry: absolute(expiry, at: time))
+        default:
+            throw ImportTarget.Refusal(
+                description: "the source's reply about the key \(quoted(key: name)) is malformed")
+        }
+    }
+
+    private func absolute(_ expiry: Int64, at time: Int64) -> Int64 {
+        expiry >= 0 && !source.knowsExpiryTimes ? time &+ expiry : expiry
     }
 
     /// Empty for a key that is missing, or whose time has come: the source hides it, while import-mode keeps it.
-    private func digest(_ copy: Copy, at time: Int64) throws -> [UInt64] {
-        guard let payload = copy.payload else { return [] }
-        return digest(
-            try DumpedValue(payload: payload.span).digest(at: time), expiry: copy.expiry, at: time)
-    }
-
     private func digest(_ value: UInt64?, expiry: Int64, at time: Int64) -> [UInt64] {
         guard let value, expiry < 0 || expiry > time else { return [] }
         return [
@@ -212,26 +217,16 @@ final class Comparison {
         -> [[ParsedReply]]
     {
         var results = [[ParsedReply]](repeating: [], count: names.count)
-        let select = Self.select(database, source)
-        guard database == 0 || !source.isCluster else { return results }
         for (primary, positions) in Dictionary(
             grouping: names.indices, by: { source.primary(of: names[$0]) })
         {
             let all = positions.map { commands(names[$0]) }
-            var replies = try source.primaries[primary].connection.call(all: select + all.joined())[
-                select.count...]
-            if let error = replies.lazy.compactMap(\.errorText).first {
-                throw ImportTarget.Refusal(description: "the source cannot be compared: \(error)")
-            }
+            var replies = try source.primaries[primary].read(Array(all.joined()), in: database)[...]
             for (position, sent) in zip(positions, all) {
                 results[position] = Array(replies.prefix(sent.count))
                 replies = replies.dropFirst(sent.count)
             }
         }
         return results
-    }
-
-    private static func select(_ database: Int, _ source: Source) -> [Words] {
-        source.isCluster ? [] : [words("SELECT", "\(database)")]
     }
 }

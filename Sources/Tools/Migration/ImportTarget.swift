@@ -276,11 +276,13 @@ public final class ImportTarget {
         return try policy != .bulk(Array("noeviction".utf8)) && !isInImportMode()
     }
 
-    /// The lines of INFO about the Redis replicas of all nodes that reply.
-    func exports() -> [String] {
-        nodes.flatMap { node in
-            info("replication", of: node).filter { $0.key.hasPrefix("export") }.map(\.value)
-        }
+    /// The lines of INFO about the nodes' Redis replicas, and the names of the members that do not reply.
+    func exports() -> (lines: [String], silent: [String]) {
+        let reports = nodes.map { (node: $0, fields: info("replication", of: $0)) }
+        return (
+            reports.flatMap { $0.fields.filter { $0.key.hasPrefix("export") }.map(\.value) },
+            reports.filter { $0.fields.isEmpty && $0.node.state == "member" }.map(\.node.name)
+        )
     }
 
     /// A section of INFO; empty if the node does not reply.

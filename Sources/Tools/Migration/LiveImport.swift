@@ -107,7 +107,9 @@ final class LiveImport {
     }
 
     /// Throws if the source is a replica of the cluster: replacing the cluster's keys would delete the source's, too.
-    private func checkIndependence(of source: Source) throws {
+    ///
+    /// - Parameter needsProof: also throw if a node that could be the source's primary does not reply.
+    private func checkIndependence(of source: Source, needsProof: Bool = false) throws {
         for primary in source.primaries {
             let info = try primary.connection.info("replication")
             guard info["role"] == "slave" else { continue }
@@ -115,8 +117,13 @@ final class LiveImport {
                 throw ConnectionError("\(primary.name) is a replica without a link to its primary")
             }
             let id = info["master_replid"] ?? ""
-            guard target.exports().contains(where: { $0.hasSuffix(",replid=\(id)") }) else {
-                continue
+            let (lines, silent) = target.exports()
+            guard lines.contains(where: { $0.hasSuffix(",replid=\(id)") }) else {
+                guard needsProof, let node = silent.first else { continue }
+                throw ImportTarget.Refusal(
+                    description:
+                        "nothing was deleted: \(primary.name) is a replica, and may follow node \(node), which does not reply. Bring that node back, or import from the replica's primary"
+                )
             }
             throw ImportTarget.Refusal(
                 description:
@@ -222,7 +229,9 @@ final class LiveImport {
                 var reader = try RDBReader(bytes)
                 while let record = try reader.next(in: bytes) {
                     if case .key(let key) = record, moves?.isOverfull == false {
-                        moves?.expect(key.name, inFileOf: positions.count + at)
+                        moves?.expect(
+                            KeyName(database: key.database, name: key.name),
+                            inFileOf: positions.count + at)
                     }
                 }
             }
@@ -270,6 +279,7 @@ final class LiveImport {
         let begun = now()
         try checkTarget()
         try checkHistory(of: source, keyCount: survey.keyCount)
+        if try target.hasKeys() { try checkIndependence(of: source, needsProof: true) }
         if try target.state() != nil { tell("copying everything again") }
         try target.setImportMode(true)
         // Others could write until now.
@@ -487,11 +497,7 @@ final class LiveImport {
     // MARK: The cut-over
 
     /// How far the links' servers have written.
-    private func writtenOffsets() throws -> [Int] {
-        try followed.map {
-            try $0.connection.info("replication")["master_repl_offset"].flatMap { Int($0) } ?? 0
-        }
-    }
+    private func writtenOffsets() throws -> [Int] { try followed.map { try $0.writtenOffset() } }
 
     /// Applies everything that the sources have written by now.
     private func catchUp(_ source: Source) throws {
@@ -529,6 +535,7 @@ final class LiveImport {
             try comparison.recheck { try catchUp(source) }
         }
         try catchUp(source)
+        try checkSupport(comparison)
         // An importer whose import has ended must leave the source alone, too.
         try target.confirm()
         let pausedAt = now()
@@ -538,6 +545,7 @@ final class LiveImport {
             try catchUp(source)
             comparison.suspects.formUnion(failedKeys)
             try comparison.recheck(repairs: true)
+            try checkSupport(comparison)
             libraryCount += try libraries.reconcile(with: source)
             if indexes.isStale { try indexes.reconcile(with: source) }
         }
@@ -558,13 +566,13 @@ final class LiveImport {
             if mayHaveResumed { try finishCopy() }
             try target.confirm()
         } catch {
-            if isFenced { try? control(source, ["CONFIG", "SET", "min-replicas-to-write", "0"]) }
-            try? control(source, ["CLIENT", "UNPAUSE"])
+            if isFenced { undo(source, ["CONFIG", "SET", "min-replicas-to-write", "0"]) }
+            undo(source, ["CLIENT", "UNPAUSE"])
             throw error
         }
         try target.end()
         let pause = now() - pausedAt
-        if isFenced { try? control(source, ["CLIENT", "UNPAUSE"]) }
+        if isFenced { undo(source, ["CLIENT", "UNPAUSE"]) }
         releaseBlockedClients(of: source)
         if isFenced, !command.live.writersStopped { fenceReplicas(of: source) }
         let differing = comparison.suspects.prefix(5).map { quoted(key: $0.name) }.joined(
@@ -596,9 +604,31 @@ final class LiveImport {
         )
     }
 
+    /// Throws if the cut-over would leave keys behind that the operator has not given up.
+    private func checkSupport(_ comparison: Comparison) throws {
+        guard !command.skipUnsupported, let key = comparison.unsupported.first else { return }
+        throw ImportTarget.Refusal(
+            description:
+                "not cut over: Skein cannot hold \(plural(comparison.unsupported.count, "key")) of the source, such as \(quoted(key: key.name)). Pass --skip-unsupported to continue without such keys"
+        )
+    }
+
+    /// Ends a pause or a fence, or tells the operator to do so.
+    private func undo(_ source: Source, _ words: [String]) {
+        do { try control(source, words) } catch {
+            tell("warning: send \(words.joined(separator: " ")) to the source yourself: \(error)")
+        }
+    }
+
     /// A replica that takes over from its primary must refuse writes, too.
     private func fenceReplicas(of source: Source) {
-        for (host, port) in source.primaries.flatMap({ (try? $0.replicas()) ?? [] }) {
+        var replicas: [(host: String, port: Int)] = []
+        for primary in source.primaries {
+            do { replicas += try primary.replicas() } catch {
+                tell("warning: the replicas of \(primary.name) are not fenced: \(error)")
+            }
+        }
+        for (host, port) in replicas {
             do { try source.connect(host, port).call(Self.fence) } catch {
                 tell(
                     "warning: the replica \(host):\(port) would take writes if it were promoted: \(error)"

@@ -12,7 +12,7 @@ import Glibc
 /// last asked for their offsets. All streams are scanned up to those offsets.
 final class SlotMoves {
     private struct Arrival {
-        let key: [UInt8]
+        let key: KeyName
         /// The offsets in front of its command and behind it.
         let start: Int
         let end: Int
@@ -31,7 +31,7 @@ final class SlotMoves {
     /// For each stream, those that are not applied, in order.
     private var arrivals: [ArraySlice<Arrival>]
     /// The pending arrivals by key: their streams, and whether a DEL has left the key out.
-    private var expected: [[UInt8]: (streams: [Int], hasDeparted: Bool)] = [:]
+    private var expected: [KeyName: (streams: [Int], hasDeparted: Bool)] = [:]
 
     init(_ links: [ReplicationLink], at positions: [ImportState.Position]) {
         self.links = links
@@ -43,7 +43,7 @@ final class SlotMoves {
     var isOverfull: Bool { expected.count > Self.arrivalsMax }
 
     /// Notes a key in the RDB file of a new primary, which is loaded before its stream is applied.
-    func expect(_ key: [UInt8], inFileOf stream: Int) {
+    func expect(_ key: KeyName, inFileOf stream: Int) {
         add(Arrival(key: key, start: horizon[stream], end: horizon[stream]), to: stream)
     }
 
@@ -96,7 +96,8 @@ final class SlotMoves {
         batch.commands = batch.commands.compactMap { database, command in
             let name = String(decoding: command[0], as: UTF8.self).lowercased()
             guard name == "del" || name == "unlink" else { return (database, command) }
-            let keys = command.dropFirst().filter { key in
+            let keys = command.dropFirst().filter {
+                let key = KeyName(database: database, name: $0)
                 guard expected[key]?.streams.contains(where: { $0 != stream }) == true else {
                     return true
                 }

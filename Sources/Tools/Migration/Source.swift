@@ -14,6 +14,29 @@ final class Source {
 
         var name: String { "\(host):\(port)" }
 
+        /// Sends reads to a database, and returns their replies. Throws if one is an error, or if the database cannot be selected.
+        func read(_ commands: [Words], in database: Int) throws -> [ParsedReply] {
+            let all = [words("SELECT", "\(database)")] + commands
+            let replies = try connection.call(all: all)
+            for (reply, command) in zip(replies, all) {
+                guard let error = reply.errorText else { continue }
+                throw ImportTarget.Refusal(
+                    description:
+                        "the source cannot be compared: \(name) refuses \(ImportTarget.describe(command)): \(error)"
+                )
+            }
+            return Array(replies.dropFirst())
+        }
+
+        /// How far it has written its replication stream.
+        func writtenOffset() throws -> Int {
+            guard let offset = Int(try connection.info("replication")["master_repl_offset"] ?? "")
+            else {
+                throw ImportTarget.Refusal(description: "\(name) reports no master_repl_offset")
+            }
+            return offset
+        }
+
         /// Ends all blocking commands with an error. Returns their number.
         func unblockClients() throws -> Int {
             guard try connection.info("clients")["blocked_clients"] != "0" else { return 0 }

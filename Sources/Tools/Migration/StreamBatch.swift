@@ -43,7 +43,7 @@ struct StreamBatch {
     private(set) var unknown: [String] = []
 
     /// The keys that MIGRATE has brought from another primary, with the offsets of their commands or transactions.
-    private(set) var arrivals: [(key: [UInt8], offsets: Range<Int>)] = []
+    private(set) var arrivals: [(key: KeyName, offsets: Range<Int>)] = []
 
     /// Adding to a Bloom filter takes much work per argument, and a transaction's work is limited.
     private var filterItemsLeft = 2000
@@ -57,7 +57,9 @@ struct StreamBatch {
                 bulkBytesMax: 1 << 40, argumentsMax: 1 << 30, inlineBytesMax: 1 << 16))
         var cursor = 0
         var transaction: [Words]?
-        var arrived: [[UInt8]] = []
+        var arrived: [KeyName] = []
+        // Unlike `end.database`, it changes within a transaction.
+        var database = start.database
         while commands.count < commandsMax ?? .max, largeValue == nil, filterItemsLeft > 0 {
             let rest = bytes.span.extracting(droppingFirst: cursor)
             switch parser.parse(rest) {
@@ -69,8 +71,10 @@ struct StreamBatch {
             case .empty: break
             case .request:
                 let request = parser.request(over: rest)
-                if request.matches(0, "restore-asking"), request.count > 1 {
-                    arrived.append(request[1].copied)
+                if request.matches(0, "select"), request.count > 1 {
+                    database = Int(request[1].extracting(first: 32).text) ?? 0
+                } else if request.matches(0, "restore-asking"), request.count > 1 {
+                    arrived.append(KeyName(database: database, name: request[1].copied))
                 }
                 if request.matches(0, "multi") {
                     transaction = []
@@ -92,6 +96,7 @@ struct StreamBatch {
                 arrivals.append((key, end.offset..<start.offset + cursor))
             }
             end.offset = start.offset + cursor
+            end.database = database
         }
     }
 
