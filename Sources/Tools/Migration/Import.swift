@@ -166,7 +166,7 @@ public struct Import: ParsableCommand {
     }
 
     private func importFile(into target: ImportTarget) throws {
-        let file = try MappedFile(path: source)
+        let file = try AppendOnlyFiles.openSnapshot(at: source)
         var survey = Survey()
         try survey.add(file, named: source)
         try survey.check(skipsUnsupported: skipUnsupported)

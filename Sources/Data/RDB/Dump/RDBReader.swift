@@ -56,6 +56,8 @@ public struct RDBReader {
     public private(set) var offset = 9
     /// The auxiliary field `repl-stream-db`: the database in which a replication stream begins.
     public private(set) var streamDatabase = 0
+    /// The auxiliary field `aof-base`, or `aof-preamble` before Redis 7: an append-only file has the later writes.
+    public private(set) var beginsAppendOnlyFile = false
     /// The first 100,000 short strings in the definitions of search indexes, which are skipped. They include the aliases.
     public private(set) var searchNames: Set<[UInt8]> = []
 
@@ -88,10 +90,7 @@ public struct RDBReader {
             }
         }
         guard footer.remaining == 0 else {
-            throw Failure(
-                description:
-                    "\(footer.remaining) bytes follow its end: if it is an append-only file, load it into redis-server and import from there"
-            )
+            throw Failure(description: "\(footer.remaining) bytes follow its end")
         }
     }
 
@@ -136,9 +135,13 @@ public struct RDBReader {
             case .slotSizes: for _ in 0..<3 { _ = try reader.readNumber() }
             case .auxiliary:
                 try reader.readString(into: &text)
-                let isStreamDatabase = text.readable.text == "repl-stream-db"
+                let field = text.readable.text
                 try reader.readString(into: &text)
-                if isStreamDatabase { streamDatabase = Int(IntegerText.parse(text.readable) ?? 0) }
+                let number = Int(IntegerText.parse(text.readable) ?? 0)
+                if field == "repl-stream-db" { streamDatabase = number }
+                if field == "aof-base" || field == "aof-preamble" {
+                    beginsAppendOnlyFile = number != 0
+                }
             case .library:
                 try reader.readString(into: &text)
                 return .success(.library(text.copyBytes()))
