@@ -22,7 +22,8 @@ public struct Export: ParsableCommand {
             encrypted.
 
             Redis 7.0, Valkey 7.2 and all later versions can load the file. Hashes with expiring \
-            fields need Redis 7.4, or Valkey 9 and --format valkey.
+            fields need Redis 7.4, or Valkey 9 and --format valkey. Streams with the state of \
+            XADD IDMP or XNACK need Redis 8.8, unless --format gives up that state.
 
             With a URL and --cut-over, the server must already replicate from a node with \
             REPLICAOF. The command stops the cluster's writes, waits for the replica to catch up, \
@@ -41,9 +42,9 @@ public struct Export: ParsableCommand {
 
     @Option(
         help:
-            "The RDB format: redis, valkey (for fields that expire), or redis-8.8 (keeps the state of XADD IDMP and XNACK).",
+            "The RDB format: redis, valkey (for fields that expire), or redis-8.8 (keeps the state of XADD IDMP and XNACK). Default: redis, or redis-8.8 if a stream has that state.",
         transform: Self.dialect)
-    var format = DumpDialect.redis
+    var format: DumpDialect?
 
     @Option(
         help: "A backup, or a directory of backups to take the newest from.",
@@ -107,18 +108,19 @@ public struct Export: ParsableCommand {
         let unfinished = file + ".unfinished"
         defer { unlink(unfinished) }
         do {
-            let output = try OutputFile(path: unfinished)
+            // A path that cannot be written must fail before the backup is taken.
+            _ = try OutputFile(path: unfinished)
             let keys = try encryption.keys
             let totals: RDBTotals
             if let from {
-                totals = try convert(try Backup.choose(in: from), keys, to: output)
+                totals = try convert(try Backup.choose(in: from), keys, to: unfinished)
             } else {
                 let folder = try BackupFolder(temporaryBeside: file)
                 defer { folder.removeAll() }
                 totals = try convert(
                     try Backup.Take.take(
                         through: member, into: try folder.begin(keys: keys), of: folder
-                    ).path, keys, to: output)
+                    ).path, keys, to: unfinished)
             }
             guard rename(unfinished, file) == 0 else {
                 throw ConnectionError("cannot write \(file): \(String(cString: strerror(errno)))")
@@ -127,7 +129,19 @@ public struct Export: ParsableCommand {
             Output.result([
                 "file": .string(file), "keys": .integer(totals.keys),
                 "hashes_with_expiring_fields": .integer(totals.timedHashes),
+                "streams_with_newer_state": .integer(totals.newestStreams),
             ])
+            if totals.newestStreams > 0 {
+                let streams = plural(totals.newestStreams, "stream")
+                guard format == .redis || format == .valkey else {
+                    return say(
+                        "it needs Redis 8.8 or later, because it keeps the state of XADD IDMP or XNACK of \(streams); --format redis or valkey gives up that state"
+                    )
+                }
+                say(
+                    "warning: this format lacks the state of XADD IDMP or XNACK of \(streams), so repeated messages are added again"
+                )
+            }
             guard totals.timedHashes > 0 else { return }
             say(
                 "\(plural(totals.timedHashes, "hash has", "hashes have")) fields that expire, so it needs "
@@ -139,11 +153,26 @@ public struct Export: ParsableCommand {
         }
     }
 
-    private func convert(_ backup: String, _ keys: KeyFile?, to output: OutputFile) throws
-        -> RDBTotals
-    {
+    /// Without `--format`, it uses the oldest format that loses nothing. Only a conversion shows which that is.
+    private func convert(_ backup: String, _ keys: KeyFile?, to path: String) throws -> RDBTotals {
+        var (totals, indexCount) = try convert(backup, keys, to: path, as: format ?? .redis)
+        if format == nil, totals.newestStreams > 0 {
+            (totals, indexCount) = try convert(backup, keys, to: path, as: .newestRedis)
+        }
+        if indexCount > 0 {
+            say(
+                "warning: the file lacks the cluster's \(plural(indexCount, "search index", "search indexes"))"
+            )
+        }
+        return totals
+    }
+
+    private func convert(
+        _ backup: String, _ keys: KeyFile?, to path: String, as dialect: DumpDialect
+    ) throws -> (totals: RDBTotals, indexCount: Int) {
+        let output = try OutputFile(path: path)
         var failure: (any Error)?
-        let export = RDBExport(format) { bytes in
+        let export = RDBExport(dialect) { bytes in
             do { if failure == nil { try output.append(bytes) } } catch { failure = error }
         }
         var indexCount = 0
@@ -155,11 +184,6 @@ public struct Export: ParsableCommand {
         export.finish()
         if let failure { throw failure }
         try output.sync()
-        if indexCount > 0 {
-            say(
-                "warning: the file lacks the cluster's \(plural(indexCount, "search index", "search indexes"))"
-            )
-        }
-        return export.totals
+        return (export.totals, indexCount)
     }
 }

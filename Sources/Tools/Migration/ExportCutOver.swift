@@ -1,6 +1,7 @@
 import Administration
 import ArgumentParser
 import Glibc
+internal import RDB
 import RESP
 internal import ToolSupport
 
@@ -67,10 +68,12 @@ struct ExportCutOver {
         say(
             "stopping the cluster's writes; if this is interrupted, run it again, or CONFIG SET import-mode no"
         )
-        let (position, count, indexes): (Position, Int, [IndexDeclaration])
+        let (position, comparison, indexes): (Position, Comparison, [IndexDeclaration])
+        let producers: [KeyName: [Words]]
         do {
             try cluster.setImportMode(true)
-            (position, count) = try verify()
+            (position, comparison) = try verify()
+            producers = try self.producers(of: comparison.streams)
             indexes = try cluster.indexes()
             try cluster.confirm()
         } catch {
@@ -98,13 +101,56 @@ struct ExportCutOver {
         if fence?.elements.last?.bytes == Array("1000".utf8) {
             try replica.call(["CONFIG", "SET", "min-replicas-to-write", "0"])
         }
+        try record(producers)
         try create(indexes)
+        let count = comparison.comparedCount
         say("compared \(plural(count, "key")): all equal")
         say(
             "cut over: writes were stopped for \(now() - stoppedAt) ms. Point your applications at \(server.product) now."
         )
         say("Skein refuses writes until CONFIG SET import-mode no.")
         return count
+    }
+
+    /// The commands that give streams their idempotent producers. The replication stream lacks them, so that servers before
+    /// Redis 8.8 can follow it.
+    private func producers(of streams: Set<KeyName>) throws -> [KeyName: [Words]] {
+        var found: [KeyName: [Words]] = [:]
+        for key in streams {
+            let info = try cluster.retrying { node in
+                try node.call(["SELECT", "\(key.database)"])
+                let command = words("XINFO", "STREAM") + [key.name]
+                let reply = try node.call(all: [command])[0]
+                if reply.errorText != "ERR no such key" {
+                    try ImportTarget.check(reply, of: command)
+                }
+                return reply
+            }
+            guard info["idmp-duration"] != .null,
+                let payload = try cluster.perform([words("DUMP") + [key.name]], in: key.database)[0]
+                    .bytes
+            else { continue }
+            found[key] = try DumpedValue(payload: payload.span).producerCommands(for: key.name)
+        }
+        return found
+    }
+
+    /// These commands change no entry, so they cannot undo a write that the promoted server has taken meanwhile.
+    private func record(_ producers: [KeyName: [Words]]) throws {
+        var failures: [(key: KeyName, error: String)] = []
+        for (key, commands) in producers {
+            try replica.call(["SELECT", "\(key.database)"])
+            let replies = try stride(from: 0, to: commands.count, by: 256).flatMap {
+                try replica.call(all: Array(commands[$0...].prefix(256)))
+            }
+            if let error = replies.compactMap(\.errorText).first { failures.append((key, error)) }
+        }
+        // Indexes belong to this database.
+        try replica.call(["SELECT", "0"])
+        guard let (key, error) = failures.first else { return }
+        say(
+            "warning: the state of XADD IDMP is not fully copied for \(plural(failures.count, "stream")), such as \(quoted(key: key.name)), so repeated messages may be added again: \(error)"
+        )
     }
 
     /// The replication stream has no definitions, because a server without the `FT.*` commands could not follow it.
@@ -132,8 +178,8 @@ struct ExportCutOver {
             description: "\(reason). This command has not promoted the replica, and Skein \(state)")
     }
 
-    /// Compares both sides. Returns the position at which they were equal, and the number of keys.
-    private func verify() throws -> (Position, Int) {
+    /// Compares both sides. Returns the position at which they were equal, and the comparison that has shown it.
+    private func verify() throws -> (Position, Comparison) {
         var position = try catchUp()
         for _ in 0..<Self.comparisonsMax {
             say("comparing all keys")
@@ -157,7 +203,7 @@ struct ExportCutOver {
                         "warning: RedisJSON has reordered members or changed the last digit of a number in \(plural(comparison.alike.count, "document")), such as \(quoted(key: key.name)); they count as equal"
                     )
                 }
-                return (position, comparison.comparedCount)
+                return (position, comparison)
             }
             let names = differing.prefix(5).map { quoted(key: $0.name) }
             throw Refusal(

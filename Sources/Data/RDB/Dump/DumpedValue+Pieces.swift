@@ -15,6 +15,14 @@ extension DumpedValue {
             if let failure = pieces.failure { throw failure }
         }
     }
+
+    /// Those commands of `build` that restore a stream's idempotent producers and their window.
+    public func producerCommands(for key: [UInt8]) throws -> [[[UInt8]]] {
+        let names = ["XCFGSET", "XIDMPRECORD"].map { Array($0.utf8) }
+        var commands: [[[UInt8]]] = []
+        try build(key, inPiecesOf: 1 << 16) { if names.contains($0[0]) { commands.append($0) } }
+        return commands
+    }
 }
 
 private struct Pieces {

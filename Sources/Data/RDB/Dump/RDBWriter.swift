@@ -42,6 +42,8 @@ public struct RDBTotals: Sendable {
     public var keys = 0
     /// Hashes with fields that expire, which Redis 7.0 and Valkey 8 cannot load.
     public var timedHashes = 0
+    /// Streams with idempotent producers or released entries, which only `DumpDialect.newestRedis` keeps.
+    public var newestStreams = 0
 
     public init() {}
 }

@@ -84,6 +84,12 @@ public final class RDBConverter: ValueSink {
             writer.select(database)
             keyspace.visitKeys(database) { handle in
                 guard takes(keyspace.key(of: handle)) else { return true }
+                if keyspace.kind(of: handle) == .stream, !keyspace.isDead(handle),
+                    keyspace.stream(handle).dumpType(in: .newestRedis, keyspace.limits)
+                        == .streamWithUnowned
+                {
+                    totals.newestStreams += 1
+                }
                 if keyspace.exportBytes(handle) <= Self.pieceBytes {
                     keyspace.appendRecord(of: handle, dialect, to: &writer, &totals)
                     if writer.bytes.count > Self.pieceBytes { flush() }
