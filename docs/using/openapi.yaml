@@ -205,6 +205,7 @@ paths:
         '200':
           description: >-
             The elements of the array as JSON, each in a line of its own. Pairs that are not text are in base64 and say so.
+            A key that expires has its remaining seconds in `ttl`.
           content:
             application/x-ndjson:
               schema:

@@ -10,8 +10,11 @@ extension Routes {
         var key, value: String
         /// Set where the caller wants text, but the pair is not text.
         var encoding: Encoding?
+        /// Seconds, within the range that an upload accepts.
+        var ttl: Double?
 
-        init(_ pair: KeyListing.Element, _ encoding: Encoding) {
+        init(_ pair: Piece, _ encoding: Encoding) {
+            ttl = pair.milliseconds.map { Double(min(max(1, $0), 9_999_999_999_999)) / 1000 }
             if encoding == .text, let key = try? encoding.encode(pair.key),
                 let value = try? encoding.encode(pair.value)
             {
@@ -36,6 +39,7 @@ extension Routes {
         let probe: Permit.Check = { [key = first?.pieces.first?.key ?? prefix] in
             _ = try await client.keyPage(prefix: prefix, limit: 1)
             try await client.command("GETRANGE", key, 0, 0)
+            try await client.command("PTTL", key)
         }
         let body = ResponseBody { writer in
             try await permit.enforce(probe: probe) {
@@ -63,9 +67,27 @@ extension Routes {
     }
 }
 
+/// A key with its value, or with the beginning of its value.
+private struct Piece {
+    var key, value: [UInt8]
+    /// Its time to live; nil if it does not expire.
+    var milliseconds: Int?
+
+    /// Nil if the key is gone, or has been replaced by another type.
+    init?(_ key: [UInt8], value: Result<Reply, SkeinError>, pttl: Result<Reply, SkeinError>) throws
+    {
+        if case .failure(.refused(let error)) = value, error.code == "WRONGTYPE" { return nil }
+        guard let bytes = try value.get().bytes, let life = try pttl.get().integer, life != -2
+        else { return nil }
+        self.key = key
+        self.value = bytes
+        milliseconds = life < 0 ? nil : Int(life)
+    }
+}
+
 /// Keys with the beginnings of their values.
 private struct Part {
-    var pieces: [KeyListing.Element]
+    var pieces: [Piece]
     /// For the next part; nil if this is the last one.
     var cursor: String?
 }
@@ -79,25 +101,19 @@ extension SkeinClient {
         guard let cursor else { return nil }
         let page = try await keyPage(prefix: prefix, cursor: cursor)
         let replies = try await pipeline(
-            page.keys.map { Command("GETRANGE", $0, 0, Self.pieceMax - 1) })
-        var part = Part(pieces: [], cursor: page.cursor)
-        for (key, reply) in zip(page.keys, replies) {
-            // It has been replaced by another type.
-            if case .failure(.refused(let error)) = reply, error.code == "WRONGTYPE" { continue }
-            part.pieces.append(.init(key: key, value: try reply.get().bytes ?? []))
+            page.keys.flatMap {
+                [Command("GETRANGE", $0, 0, Self.pieceMax - 1), Command("PTTL", $0)]
+            })
+        let pieces = try page.keys.enumerated().compactMap { at, key in
+            try Piece(key, value: replies[2 * at], pttl: replies[2 * at + 1])
         }
-        return part
+        return Part(pieces: pieces, cursor: page.cursor)
     }
 
     /// Reads what a piece does not tell. Nil if the key is gone.
-    fileprivate func pair(from piece: KeyListing.Element) async throws -> KeyListing.Element? {
+    fileprivate func pair(from piece: Piece) async throws -> Piece? {
         guard piece.value.isEmpty || piece.value.count == Self.pieceMax else { return piece }
-        do {
-            return try await get(piece.key, as: [UInt8].self).map {
-                .init(key: piece.key, value: $0)
-            }
-        } catch SkeinError.refused(let error) where error.code == "WRONGTYPE" {
-            return nil
-        }
+        let replies = try await pipeline([Command("GET", piece.key), Command("PTTL", piece.key)])
+        return try Piece(piece.key, value: replies[0], pttl: replies[1])
     }
 }

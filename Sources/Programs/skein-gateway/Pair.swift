@@ -17,7 +17,7 @@ struct Pair: Decodable {
             guard ttl >= 0.001, ttl < 1e10 else {
                 throw Failure(.badRequest, "\"ttl\" must be at least 0.001 and below 1e10 seconds")
             }
-            words += ["PX", Int(ttl * 1000)] as [any CommandArgument]
+            words += ["PX", Int((ttl * 1000).rounded())] as [any CommandArgument]
         }
         return KeyCommand(key: key, command: Command("SET", words))
     }

@@ -88,6 +88,29 @@ extension HTTPTests {
         print("measured: gateway's peak memory for 200 MB up and down = \(peak) MB")
     }
 
+    @Test func `a download keeps expiry times, and an upload restores them`() throws {
+        let cluster = try ExampleCluster()
+        let http = try GatewayProcess(cluster.nodes[0])
+        func upload(_ lines: [String]) -> String {
+            let input = "printf '\(lines.joined(separator: #"\n"#))'"
+            return http.ask("/api/import", "--data-binary @-", input: input)
+        }
+        func download(_ key: String) -> String {
+            String(http.ask("/api/export?prefix=\(key)").dropFirst("200 ".count))
+        }
+        func life(of key: String) throws -> Double? {
+            let line = try JSONSerialization.jsonObject(with: Data(download(key).utf8))
+            return (line as? [String: Any])?["ttl"] as? Double
+        }
+        // Empty and long values are read by another command.
+        let values = ["short": "v", "empty": "", "long": String(repeating: "v", count: 20_000)]
+        let lines = values.map { #"{"key":"\#($0)","value":"\#($1)","ttl":900}"# }
+        #expect(upload(lines + [#"{"key":"kept","value":"v"}"#]).hasPrefix("200 "))
+        #expect(upload((["kept"] + values.keys).map(download)).hasPrefix("200 "))
+        for key in values.keys { #expect((600...900).contains(try life(of: key) ?? 0), "\(key)") }
+        #expect(try life(of: "kept") == nil)
+    }
+
     @Test func `an upload names the lines that it does not store`() throws {
         let cluster = try ExampleCluster()
         let http = try GatewayProcess(cluster.nodes[0], "--max-body", "1000")
