@@ -12,10 +12,10 @@ public final class ChangedKeyLog {
     /// Sorted, and none begins with another.
     private var prefixes: [[UInt8]] = []
     private var kinds: [ValueKind] = []
-    /// `(position | length | key) ...`
+    /// `(position | keeps value | length | key) ...`
     private var bytes = ByteBuffer()
-    /// The last key's length and position.
-    private var last: (count: Int, position: UInt64)?
+    /// The last record, without the key's bytes.
+    private var last: (count: Int, position: UInt64, keepsValue: Bool)?
     private var isComplete = true
 
     public init() {}
@@ -34,13 +34,14 @@ public final class ChangedKeyLog {
         for kind in kinds where !self.kinds.contains(kind) { self.kinds.append(kind) }
     }
 
-    /// Passes each key and its position to `body`, and empties the log. Returns false instead if any key may have changed.
-    public func drain(_ body: (Span<UInt8>, UInt64) -> Void) -> Bool {
+    /// Passes each key to `body`, with its position and whether only its expiry has changed, and empties the log. Returns false
+    /// instead if any key may have changed.
+    public func drain(_ body: (Span<UInt8>, UInt64, _ keepsValue: Bool) -> Void) -> Bool {
         var reader = ByteReader(bytes.readable)
-        while let position = try? reader.read(UInt64.self),
+        while let position = try? reader.read(UInt64.self), let flag = try? reader.read(UInt8.self),
             let key = try? reader.readLengthPrefixed()
         {
-            body(key, position)
+            body(key, position, flag != 0)
         }
         bytes.removeAll(keepingCapacityUpTo: 64 << 10)
         last = nil
@@ -52,11 +53,11 @@ public final class ChangedKeyLog {
         bytes.removeAll(keepingCapacityUpTo: 0)
     }
 
-    fileprivate func note(_ item: Item, at site: Keyspace.Site) {
+    fileprivate func note(_ item: Item, at site: Keyspace.Site, keepsValue: Bool) {
         guard isComplete, kinds.contains(item.kind) else { return }
         let key = item.key
         // One command often changes its key several times.
-        if let last, last == (key.count, site.position),
+        if let last, last == (key.count, site.position, keepsValue),
             bytes.readable.extracting(last: key.count).hasSameBytes(as: key)
         {
             return
@@ -67,22 +68,23 @@ public final class ChangedKeyLog {
         guard key.begins(with: prefix.span) else { return }
         guard bytes.count < Self.bytesMax else { return noteAll() }
         bytes.append(littleEndian: site.position)
+        bytes.append(UInt8(keepsValue ? 1 : 0))
         bytes.append(lengthPrefixed: key)
-        last = (key.count, site.position)
+        last = (key.count, site.position, keepsValue)
     }
 }
 
 extension KeyspaceCore {
     /// Call this while the item has the value that it is about to lose, and when it has got a new one.
     @inline(__always)
-    func noteChange(of item: Item, at site: Keyspace.Site) {
-        if state.changedKeys != nil { log(item, at: site) }
+    func noteChange(of item: Item, at site: Keyspace.Site, keepsValue: Bool = false) {
+        if state.changedKeys != nil { log(item, at: site, keepsValue: keepsValue) }
     }
 
     @inline(never)
-    private func log(_ item: Item, at site: Keyspace.Site) {
+    private func log(_ item: Item, at site: Keyspace.Site, keepsValue: Bool) {
         if site.database == 0, !state.speculation.isActive {
-            state.changedKeys?.note(item, at: site)
+            state.changedKeys?.note(item, at: site, keepsValue: keepsValue)
         }
     }
 

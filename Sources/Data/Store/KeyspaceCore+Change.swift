@@ -12,9 +12,9 @@ struct ChangePermit {
 extension KeyspaceCore {
     /// Opens an item for a change in place.
     @inline(__always)
-    private func open(_ item: Item, _ site: Keyspace.Site) -> OpenItem {
+    private func open(_ item: Item, _ site: Keyspace.Site, keepsValue: Bool = false) -> OpenItem {
         let open = OpenItem(item, ChangePermit())
-        noteChange(of: item, at: site)
+        noteChange(of: item, at: site, keepsValue: keepsValue)
         if state.isKeeping { keep(open, site, .shared) }
         return open
     }
@@ -199,7 +199,8 @@ extension KeyspaceCore {
         _ item: Item, _ site: Keyspace.Site, atLeast headroom: Int = 0, mustMove: Bool = false,
         expiry: ExpiryChange
     ) -> Item {
-        adjust(open(item, site), site, atLeast: headroom, mustMove: mustMove, expiry: expiry).item
+        let open = open(item, site, keepsValue: true)
+        return adjust(open, site, atLeast: headroom, mustMove: mustMove, expiry: expiry).item
     }
 
     private func adjust(

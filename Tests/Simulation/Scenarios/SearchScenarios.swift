@@ -28,7 +28,32 @@ extension Scenario {
             "search-behind-apply",
             "a query runs in the turn that applies a write which another node has acknowledged",
             options: slowApplying, play: queryBehindApply),
+        Scenario(
+            "search-skipped-keys",
+            "FT.DROPINDEX DD deletes no document that SKIPINITIALSCAN has left out, after EXPIRE or after a rebuild",
+            options: { threeNodes() }, play: dropWithSkippedKeys),
     ]
+
+    private static func dropWithSkippedKeys(_ stage: Stage) throws(ScenarioError) {
+        func run(_ lines: String...) throws(ScenarioError) {
+            for line in lines {
+                try stage.call(1, ClientCommand(line.split(separator: " ").map(String.init)))
+            }
+        }
+        func expectOnlySkippedKey(after event: String) throws(ScenarioError) {
+            let keys = try stage.call(1, ClientCommand("KEYS", "*"))
+            try stage.expect(
+                keys == .array([.bulk(Array("old".utf8))]), "after \(event): \(keys.summary)")
+        }
+        let create = "FT.CREATE i SKIPINITIALSCAN SCHEMA n TAG"
+        try stage.connect(1, to: try stage.waitForLeader())
+        try run("HSET old n 1", create, "HSET new n 1", "EXPIRE old 9000", "FT.DROPINDEX i DD")
+        try expectOnlySkippedKey(after: "EXPIRE")
+        try run(create)
+        try restartFromSnapshots(stage)
+        try run("FT.DROPINDEX i DD")
+        try expectOnlySkippedKey(after: "a rebuild")
+    }
 
     private static func queryOldViews(_ stage: Stage) throws(ScenarioError) {
         func call(_ client: Int, _ node: Int, _ line: String) throws(ScenarioError) -> ParsedReply {

@@ -194,6 +194,29 @@ def test_filter_and_skipped_keys_through_a_failover(site, groups):
     assert sorted(key.decode() for key in client("KEYS *")) == sorted(set(keys("h", range(100))) - set(odd))
 
 
+def test_dropping_spares_skipped_documents(site):
+    cluster = site.skein(1, "initial-groups 4")
+    client = site.client(cluster.base)
+    write_all(client, [["HSET", "h:%d" % n, "n", n] for n in range(6)] + [["EXPIRE", "h:1", 900]])
+    assert client("FT.CREATE new SKIPINITIALSCAN SCHEMA n NUMERIC") == "OK"
+    # Only the last two get new contents.
+    write_all(client, [line.split() for line in (
+        "EXPIRE h:0 900", "PERSIST h:1", "HDEL h:2 missing", "HSETNX h:3 n 0", "HPERSIST h:3 FIELDS 1 n",
+        "MULTI", "EXPIRE h:4 900", "HSET h:4 n 9", "EXEC", "HSET h:5 n 9", "EXPIRE h:5 900")])
+    assert found(client, "new") == keys("h", [4, 5])
+    assert client("PEXPIRE h:5 1") == 1
+    wait(lambda: found(client, "new") == ["h:4"], "an indexed document expires")
+    assert client("FT.DROPINDEX new DD") == "OK"
+    assert sorted(key.decode() for key in client("KEYS *")) == keys("h", range(4))
+
+    assert client("FT.CREATE new SKIPINITIALSCAN SCHEMA n NUMERIC") == client("SAVE") == "OK"
+    restart(cluster, 1)
+    client = site.client(cluster.base)
+    assert found(client, "new") == keys("h", range(4))
+    assert "SKIPINITIALSCAN" in client("FT.DROPINDEX new DD")
+    assert [client("FT.DROPINDEX new"), client("DBSIZE")] == ["OK", 4]
+
+
 @variants("groups", [4])
 def test_skipped_keys_beside_other_changes(site, groups):
     """Another client's change may bring the new index to a group before its creator does."""

@@ -75,6 +75,8 @@ public struct HashValue: CollectionHandle {
 
     /// Removes `field`. Returns false if it does not exist.
     public func remove(_ field: Span<UInt8>) -> Bool {
+        // A search index must not take this for a write, or it would add a document that it has skipped.
+        if place.home?.core.state.changedKeys != nil, !contains(field) { return false }
         if place.hasEditLog { record(field) }
         guard !isTimed else { return removeTimed(field) }
         return place.change { open in

@@ -178,8 +178,9 @@ public final class Indexer: DerivedState {
         var bytes = active.reduce(0) { $0 + $1.pending.heapBytes }
         var count = 0
         writeBudget.hasInflow = true
-        let isComplete = changes.drain { key, position in
+        let isComplete = changes.drain { key, position, keepsValue in
             for index in indexes where !index.hasMissedKeys && index.definition.covers(key) {
+                if keepsValue, index.leavesOut(key, position: position) { continue }
                 activate(index)
                 bytes += key.count + 32
                 count += 1
@@ -255,6 +256,7 @@ public final class Indexer: DerivedState {
             let twin = Index(id: index.id, index.definition, seed: keyspace.order)
             twin.pending = index.pending
             twin.hasSkippedKeys = index.hasSkippedKeys
+            twin.hasScanned = index.hasScanned
             twin.setSegments(
                 index.segments.compactMap { $0.part(in: upper.range) }, covering: upper.range)
             index.setSegments(index.segments.compactMap { $0.part(in: range) }, covering: range)
@@ -276,6 +278,7 @@ public final class Indexer: DerivedState {
         joined.follow(keyspace)
         for index in joined.indexes {
             let parts = parents.compactMap { $0.indexes.first { $0.id == index.id } }
+            index.hasScanned = parts.contains(where: \.hasScanned)
             index.setSegments(parts.flatMap(\.segments), covering: joined.range)
             index.hasSkippedKeys = parts.contains(where: \.hasSkippedKeys)
             for part in parts { index.pending.add(all: part.pending) }

@@ -96,6 +96,8 @@ final class Creation: Job {
 }
 
 /// `FT.DROPINDEX index DD`. The documents go first, so the command can be repeated if it is interrupted.
+///
+/// A replica that has rebuilt the index cannot tell the documents that `SKIPINITIALSCAN` left out, so its rows delete nothing.
 final class DeletionJob: Job {
     private static let keysPerStep = 256
 
@@ -103,6 +105,7 @@ final class DeletionJob: Job {
     private let drop: [[UInt8]]
     private var round: Round?
     private var keys: [[UInt8]] = []
+    private var hasDoubtfulKeys = false
 
     init(_ entry: IndexCatalog.Entry) {
         self.entry = entry
@@ -110,9 +113,17 @@ final class DeletionJob: Job {
         round = Round(.rows, of: entry.id, Selection(query: Array("*".utf8)), isStreaming: true)
     }
 
-    func take(_ slice: SliceReply) { keys += slice.rows.map(\.key) }
+    func take(_ slice: SliceReply) {
+        keys += slice.rows.map(\.key)
+        if slice.hasRegainedKeys, !slice.rows.isEmpty { hasDoubtfulKeys = true }
+    }
 
-    func next(isRoundOver: Bool, _ context: borrowing NodeContext) -> JobStep {
+    func next(isRoundOver: Bool, _ context: borrowing NodeContext) throws(SearchError) -> JobStep {
+        guard !hasDoubtfulKeys else {
+            throw SearchError(
+                "The index was rebuilt, so DD would also delete the documents that SKIPINITIALSCAN left out. Drop it without DD"
+            )
+        }
         if let round = round.take() { return .begin(round) }
         guard !keys.isEmpty else { return isRoundOver ? .change(drop) : .proceed }
         let batch = Array(keys.suffix(Self.keysPerStep))

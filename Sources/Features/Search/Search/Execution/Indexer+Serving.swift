@@ -100,7 +100,9 @@ extension Indexer {
         awaitsValues = slice.loader.awaitsValues
         if awaitsValues { return .needsValues }
         if case .uploaded(let id) = request.payload { uploads.take(id) }
-        return .reply(slice.reply)
+        var reply = slice.reply
+        reply.hasRegainedKeys = index.definition.skipsInitialScan && index.hasScanned
+        return .reply(reply)
     }
 
     /// Takes what has expired out of the segment at a position. Returns whether something there is past due.

@@ -92,6 +92,8 @@ public struct SliceReply {
     public var rows: [Row] = []
     public var statistics = Statistics()
     public var status = IndexStatus()
+    /// Whether a rebuild has added the keys that `SKIPINITIALSCAN` had left out. It is encoded only if set, and last.
+    public var hasRegainedKeys = false
 
     public init(_ outcome: Outcome, next: UInt64) {
         self.outcome = outcome
@@ -107,6 +109,7 @@ public struct SliceReply {
         for row in rows { row.encode(into: &bytes) }
         statistics.encode(into: &bytes)
         status.encode(into: &bytes)
+        if hasRegainedKeys { bytes.append(flag: true) }
     }
 
     public init(decoding bytes: Span<UInt8>) throws(DecodeError) {
@@ -118,6 +121,7 @@ public struct SliceReply {
         for _ in 0..<(try reader.readCount()) { rows.append(try Row(from: &reader)) }
         statistics = try Statistics(from: &reader)
         status = try IndexStatus(from: &reader)
+        if reader.remaining > 0 { hasRegainedKeys = try reader.readFlag() }
     }
 }
 

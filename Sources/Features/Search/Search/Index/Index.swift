@@ -22,8 +22,10 @@ final class Index {
     var changeCount = 0
     /// Nil while the `Indexer` lists it as active. Otherwise its `heapBytes`, which do not change meanwhile.
     var settledBytes: Int? = 0
-    /// Whether it was created with `SKIPINITIALSCAN`, and lacks the keys that have not changed since.
+    /// Whether `SKIPINITIALSCAN` has left out keys, of which it may still lack those that have not changed since.
     var hasSkippedKeys = false
+    /// Whether it has scanned the keyspace or is about to, and so has keys that nobody has written since its creation.
+    var hasScanned = false
     /// The latest document that could not be indexed.
     private(set) var lastFailure: (key: [UInt8], reason: String)?
     private var analyzer: Analyzer
@@ -56,6 +58,7 @@ final class Index {
         ] {
             if start < segment.range.lowerBound {
                 segments.append(Segment(range: start..<segment.range.lowerBound, isScanned: false))
+                hasScanned = true
             }
             if !segment.range.isEmpty { segments.append(segment) }
             start = segment.range.upperBound
@@ -68,6 +71,14 @@ final class Index {
     func skipScan() {
         for at in segments.indices { segments[at].unscanned = nil }
         hasSkippedKeys = true
+        hasScanned = false
+    }
+
+    /// Whether a key whose expiry alone has changed stays out. If it was written before, it is pending already.
+    func leavesOut(_ key: Span<UInt8>, position: UInt64) -> Bool {
+        guard hasSkippedKeys else { return false }
+        let at = place(of: position)
+        return at == segments.count || segments[at].find(key, position: position) == nil
     }
 
     // MARK: Pending keys
