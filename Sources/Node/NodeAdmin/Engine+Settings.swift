@@ -126,6 +126,7 @@ extension Engine {
             let importer = clients.importID(of: index)
             let current = context.access.importID
             let implied = settings(forStandbyOf: changed.archive.standbyOf)
+                .merging(settings(forArchiveURL: changed.archive.url)) { $1 }
             let outcome = changeSettings(index, request) { users in
                 if let error = importer.flatMap({ ImportFence.refusal(of: $0, current: current) }) {
                     return .failure(SettingsRefusal(error: error))

@@ -44,7 +44,7 @@ final class ArchiveWriter: Sendable {
         if try ArchiveReader.identity(in: store) == nil {
             guard mayCreate else {
                 throw ArchiveError.refused(
-                    "the cluster's archive is not at \(store.url) on this node: all nodes must share the storage. To begin a new archive, set archive-url to another place"
+                    "the cluster's archive is not at \(store.url) on this node: bring its storage back, and share it with all nodes. To begin a new archive, set archive-url to another place"
                 )
             }
             try store.probeConditionalCreate(nonce: runtime.random())

@@ -16,6 +16,10 @@ extension Scenario {
             "archive-stalled",
             "the log waits for an archiver that keeps up, but not for a stalled one, and the nodes warn",
             options: shortLog, play: stallArchive),
+        Scenario(
+            "archive-remembered",
+            "after a restart of all nodes, the archiver may begin an archive only if archive-url was set anew",
+            options: shortLog, play: rememberArchive),
     ]
 
     private static func smallLogCache() -> SwarmOptions {
@@ -75,6 +79,31 @@ extension Scenario {
             while let entry = try records.next() { indexes.append(entry.index) }
         } catch { throw .broken("a damaged entry: \(error)") }
         return indexes
+    }
+
+    private static func rememberArchive(_ stage: Stage) throws(ScenarioError) {
+        func setURL(_ url: String) throws(ScenarioError) {
+            let leader = try stage.waitForLeader()
+            try stage.call(2, to: leader, ClientCommand("CONFIG", "SET", "archive-url", url))
+            stage.pass(.seconds(2))
+        }
+        func knowsArchive() throws(ScenarioError) -> Bool {
+            let leader = try stage.waitForLeader()
+            let state = try stage.call(2, to: leader, ClientCommand("SKEIN.ARCHIVE", "STATE"))
+            try stage.require(state.elements.count > 3, "STATE: \(state.summary)")
+            return state.elements[3] == .integer(1)
+        }
+        try setURL("file:///a")
+        try stage.expect(try !knowsArchive(), "an archive is known before it was begun")
+        try stage.reportArchived(1, to: try stage.waitForLeader())
+        stage.pass(.seconds(1))
+        for node in stage.nodes { stage.kill(node, powerCut: true) }
+        for node in stage.nodes { stage.start(node) }
+        stage.pass(.seconds(5))
+        try stage.expect(try knowsArchive(), "the restart has made the nodes forget the archive")
+        try setURL("")
+        try setURL("file:///a")
+        try stage.expect(try !knowsArchive(), "the operator cannot begin a new archive")
     }
 
     private static func stallArchive(_ stage: Stage) throws(ScenarioError) {

@@ -11,7 +11,7 @@ internal import Snapshotting
 
 /// SKEIN.ARCHIVE: what the archiver needs of a node.
 ///
-///     STATE                            [map, skip list, applied index of group 0, whether progress was ever reported,
+///     STATE                            [map, skip list, applied index of group 0, whether the archive is known to exist,
 ///                                      the date in milliseconds, the last request for a backup or 0]
 ///     ENTRIES group first last         [term of the entry before, committed records]; null if they are gone
 ///     APPLIED group                    the index of the last applied entry
@@ -60,7 +60,7 @@ extension Engine {
         CommandPosition.encode(context.cluster.skipList, into: &bytes)
         writer.bulk(bytes.readable)
         writer.integer(Int64(clamping: groups.replicas[.system].state.applied))
-        writer.integer(archive?.meter.progress.positions.isEmpty == false ? 1 : 0)
+        writer.integer(hasBegunArchive ? 1 : 0)
         writer.integer(context.date)
         writer.integer(archive?.backupRequest ?? 0)
     }

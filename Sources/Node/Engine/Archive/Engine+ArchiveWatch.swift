@@ -40,6 +40,7 @@ extension Engine {
         if let report, report.url == url {
             watch.meter.receive(report, now: now)
             if !report.needsOtherHost { watchdogs.archiver.confirm(now: now) }
+            if report.hasOpenedArchive { recordArchive() }
         }
         let lag = watch.meter.lag(at: commits, now: now)
         let isLagging = lag >= ArchiveLag.warningThreshold

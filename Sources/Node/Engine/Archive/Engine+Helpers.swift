@@ -73,8 +73,8 @@ extension Engine {
         return nodes.first { $0 > context.id } ?? nodes.first ?? context.id
     }
 
-    /// The change may be lost. The watchdog then expires again.
-    private mutating func store(_ value: [UInt8], as name: String) {
+    /// Changes one of the cluster's settings. The change may be lost, so the caller must come again.
+    mutating func store(_ value: [UInt8], as name: String) {
         let change = ClusterSettings.Change(
             base: membership.map?.settings.version ?? 0, token: context.random.next(),
             values: [name: value])

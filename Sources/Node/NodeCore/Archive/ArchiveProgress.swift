@@ -27,6 +27,9 @@ public struct ArchiveProgress: Equatable, Sendable {
 
     public init(url: String = "") { self.url = url }
 
+    /// Whether the archiver has found or created the archive.
+    public var hasOpenedArchive: Bool { !positions.isEmpty || !isStarting && error.isEmpty }
+
     /// The last restorable entry of a group. Groups are numbered in the order of their creation, so one that the cut lacks
     /// either came later, or was merged and is restorable to its end.
     public func position(of group: UInt32) -> UInt64 {
