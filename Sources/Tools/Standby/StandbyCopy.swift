@@ -3,6 +3,7 @@ import Archiver
 import Cluster
 import Commands
 internal import Migration
+import NodeCore
 internal import PeerProtocol
 internal import RDB
 import RESP
@@ -43,8 +44,11 @@ final class StandbyCopy {
         tenants = StandbyTenants(target)
         try replay.load(point.cut.positions, from: ArchiveSource(reader))
         replay.journal = DirtyKeyJournal(feeding: keys.changes)
-        if !hasKeys { keys.changes.addAll(in: nil) }
+        if !hasKeys { invalidateKeys() }
     }
+
+    /// Makes the next `write` send all keys.
+    func invalidateKeys() { keys.changes.addAll(in: nil) }
 
     /// Whether the cluster has no data that a copy would destroy.
     static func isEmpty(_ target: ImportTarget) throws -> Bool {
@@ -71,7 +75,9 @@ final class StandbyCopy {
             keys.sendsImages = clusterVersion >= KeyTransfer.imagesSince
             tenants.marksCopies = clusterVersion >= Tenant.completeCopiesSince
         }
-        try write(try replay.map().settings)
+        let settings = try replay.map().settings
+        try Self.checkCompleteness(ofClusterWith: settings)
+        try write(settings)
         if let first = groups.first { try writeLibraries(of: first) }
         // A flush drops the standby's indexes.
         if case .flushed = keys.changes[0] { catalogVersion = nil }
@@ -86,13 +92,25 @@ final class StandbyCopy {
         replay.resolveTransactions()
         try write()
         try tenants.open(servingTenants)
+        try tenants.close(allTenants.filter { $0.phase == .importing && $0.copyID == nil })
         try tenants.remember(
             deleted: allTenants.filter { $0.phase == .absent || $0.phase == .dropping })
         // No write of a connection that was given up may follow.
         try target.confirm()
     }
 
-    private var servingTenants: [Tenant] { allTenants.filter { $0.phase == .serving } }
+    /// Throws if the archived cluster is itself a standby, and may lack any key.
+    private static func checkCompleteness(ofClusterWith settings: ClusterSettings) throws {
+        guard settings.values["standby-of"]?.isEmpty == false else { return }
+        let record = settings.values[StandbyRecord.key].flatMap { StandbyRecord(decoding: $0) }
+        guard record?.phase ?? .loading == .loading else { return }
+        throw ArchiveError.refused("the archive is that of a standby which is still loading")
+    }
+
+    /// If the archived cluster is itself a standby, its copies count, too.
+    private var servingTenants: [Tenant] {
+        allTenants.filter { $0.phase == .serving || $0.copyID != nil }
+    }
 
     private var allTenants: [Tenant] {
         replay.dataGroups.flatMap { group in

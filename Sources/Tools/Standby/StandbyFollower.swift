@@ -7,6 +7,8 @@
 // 3. Whatever differs from `StandbyRecord.position` has changed after that cut. So a new follower replays to there, and
 //    copies only later changes, however far its predecessor came. Before a full resync, the position is cleared.
 // 4. The cluster opens only after the archive has named it as the one successor, and the last cut is copied whole.
+// 5. Expiry times travel as dates. When either cluster's clocks are set, its keys keep their times to live, so the dates of the
+//    two sides differ until all keys are copied again.
 
 import Administration
 import ArchiveFormat
@@ -166,7 +168,7 @@ final class StandbyFollower {
     /// Brings the standby to the archive's latest cut.
     private func catchUp(with reader: ArchiveReader) throws -> StandbyCopy {
         let latest = try reader.point(named: "latest")
-        let position = StandbyRecord.Position(
+        var position = StandbyRecord.Position(
             timeline: latest.timeline.id, sequence: latest.cut.sequence, time: latest.cut.time)
         // The standby may have the only copy of the later writes.
         if let known = record.position, position.sequence < known.sequence,
@@ -185,11 +187,19 @@ final class StandbyFollower {
                 "the primary was set back, replaced by a copy or restarted during a gap, and may lack writes that this standby has. To follow it, recreate the standby. To use this data instead: skein config set standby-of ''"
             )
         }
+        let adjustment = record.position?.clockAdjustment
+        position.clockAdjustment = try clockAdjustment() ?? adjustment
         if let copy, copy.isWritten, record.position == position { return copy }
         let copy = try advanced(to: latest, in: reader) ?? reloaded(at: latest, from: reader)
+        if adjustment != nil, adjustment != position.clockAdjustment { copy.invalidateKeys() }
         try copy.write()
         record.position = position
         return copy
+    }
+
+    /// Changes when the standby's clocks are set. Nil while its node does not know the time.
+    private func clockAdjustment() throws -> Int64? {
+        try target.retrying { try $0.info("raft")["raft_log_time_ahead_ms"] }.flatMap { Int64($0) }
     }
 
     /// Nil if the archive's log does not lead from the standby's position to the point.

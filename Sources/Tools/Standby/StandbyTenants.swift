@@ -11,6 +11,9 @@ final class StandbyTenants {
     private struct Progress {
         let target: TenantImport
         var revision: Int64
+        /// If the original is another standby's copy: its `copyID`, and the last version that was taken from it.
+        let copyID: Int64?
+        var lastCopied: Version?
         /// Granted seconds by id; 0 for a lease that only a key has named.
         var leases: [Int: Int] = [:]
         /// An import keeps a tombstone of each deleted key.
@@ -39,7 +42,7 @@ final class StandbyTenants {
         for tenant in tenants {
             var known = progress.removeValue(forKey: tenant.title)
             if let old = known,
-                old.revision + 1 < tenant.oldestEvent
+                old.copyID != tenant.copyID || old.revision + 1 < tenant.oldestEvent
                     || old.tombstones > max(Self.tombstonesMin, tenant.keyCount)
             {
                 known = nil
@@ -65,6 +68,11 @@ final class StandbyTenants {
             try target.end(
                 at: Int(tenant.revisionAfterRestore(unixMilliseconds: now(CLOCK_REALTIME))))
         }
+    }
+
+    /// Keeps clients away from these, whose contents the primary had only in part. Otherwise they would read as empty.
+    func close(_ tenants: [Tenant]) throws {
+        for tenant in tenants { try TenantImport(of: tenant.title, into: cluster).begin() }
     }
 
     /// Leaves only the raised revisions of these, so that a tenant that is created again repeats none.
@@ -102,11 +110,13 @@ final class StandbyTenants {
         // An interrupted promotion may have opened it.
         try drop(tenant.title)
         var progress = Progress(
-            target: TenantImport(of: tenant.title, into: cluster), revision: tenant.revision)
+            target: TenantImport(of: tenant.title, into: cluster), revision: tenant.revision,
+            copyID: tenant.copyID)
         try progress.target.begin()
         // The primary has enforced the quota, and tombstones must not count.
         try configure(tenant, quota: 1 << 50)
-        var next: [UInt8]? = KeyRange.all.start
+        // `writeChanges` takes all versions of a copy, so that its tombstones keep the revision, too.
+        var next: [UInt8]? = tenant.copyID == nil ? KeyRange.all.start : nil
         while let start = next.take() {
             var read = TenantTransaction()
             read.success = [.read(TenantTransaction.Read(KeyRange(start: start, end: nil)))]
@@ -119,6 +129,12 @@ final class StandbyTenants {
     }
 
     private func writeChanges(of tenant: Tenant, _ progress: inout Progress) throws {
+        while tenant.copyID != nil {
+            let versions = tenant.copiedVersions(after: progress.lastCopied)
+            guard let last = versions.last else { return }
+            try write(versions, &progress)
+            progress.lastCopied = last
+        }
         var cursor = EventCursor(revision: progress.revision + 1, skip: 0)
         while cursor.revision <= tenant.revision {
             let slice = tenant.events(from: cursor, within: [.all], withPrevious: false)

@@ -60,6 +60,21 @@ private let hour: Int64 = 3_600_000
         #expect(cluster.run { cluster.isConverged() })
     }
 
+    /// Standbys and Redis replicas learn of it from the same journal.
+    @Test func `a change of the date invalidates copies of expiry times`() throws {
+        let cluster = try EngineCluster.formed()
+        let client = try cluster.open(0)
+        _ = cluster.ask(command("SET", "a", "1", "PX", "20000"), client)
+        _ = cluster.ask(command("HELLO", "3"), client)
+        #expect(cluster.ask(command("CLIENT", "TRACKING", "ON"), client) == "+OK\r\n")
+        #expect(time(cluster.ask(command("PEXPIRETIME", "a"), client)) > 0)
+        cluster.run(milliseconds: 1000)
+        #expect(cluster.ask(command("PING"), client) == "+PONG\r\n")
+        for node in cluster.nodes { node.wallOffset = hour }
+        cluster.run(milliseconds: 3000)
+        #expect(cluster.ask(command("PING"), client).contains("invalidate"))
+    }
+
     @Test(arguments: [hour, -hour]) func `keys keep their TTL if all clocks jump`(_ step: Int64)
         throws
     {

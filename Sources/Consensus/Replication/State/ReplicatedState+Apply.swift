@@ -100,6 +100,7 @@ extension ReplicatedState {
     mutating func advance(to next: LogTime) {
         guard next.time >= context.keyspace.logTime else { return }
         context.keyspace.logTime = next.time
+        if context.keyspace.ahead != next.ahead { context.noteChangeOfDate() }
         context.keyspace.ahead = next.ahead
         sessions.expire(at: next.time)
     }

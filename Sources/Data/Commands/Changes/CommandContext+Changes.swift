@@ -56,6 +56,9 @@ extension CommandContext {
         if retained.isOn { retained.addChangeOfAll(name, in: database, now: keyspace.logTime) }
     }
 
+    /// The clocks were set. Keys keep their times to live, so every copy that holds absolute expiry times is outdated.
+    public func noteChangeOfDate() { journal?.addAll(in: nil, isFlush: false, entry: entry) }
+
     /// Call this before a logged command looks a key up, which removes it if it is dead.
     @inline(never)
     mutating func noteLookup(_ key: Span<UInt8>) {

@@ -122,6 +122,24 @@ extension Tenant {
 
     private var isCompleteCopy: Bool { phase == .importing && importID < 0 }
 
+    /// Nil unless it is a standby's complete copy. Changes whenever the standby copies the tenant anew.
+    public var copyID: Int64? { isCompleteCopy ? -importID : nil }
+
+    /// The next slice of a complete copy's versions, which is empty only at the end. Such a copy has no events, and its `revision`
+    /// stands still, but it gets the primary's changes in their order.
+    public func copiedVersions(after last: Version?) -> [Version] {
+        var rank = last.map { history.rank(of: $0.position) } ?? 0
+        if let last, history.changes[rank]?.position == last.position { rank += 1 }
+        var versions: [Version] = []
+        var slice = Work.slice
+        history.changes.visit(rank..<versionCount) {
+            versions.append($0)
+            slice.charge($0, withValue: true)
+            return !slice.isExceeded
+        }
+        return versions
+    }
+
     /// Records that a standby has all of the primary's tenant, and only follows its changes from now on. A restore of the
     /// standby's backup then opens the tenant. The quota is left to the primary.
     public mutating func completeCopy(_ id: Int64) throws(TenantError) {

@@ -18,6 +18,8 @@ public struct StandbyRecord: Equatable, Sendable {
         public let sequence: UInt64
         /// In milliseconds since 1970.
         public let time: Int64
+        /// The standby's own `raft_log_time_ahead_ms` when it got its expiry times. Nil if unknown: version 0.2 drops it.
+        public var clockAdjustment: Int64?
 
         public init(timeline: UInt64, sequence: UInt64, time: Int64) {
             self.timeline = timeline
@@ -64,6 +66,7 @@ public struct StandbyRecord: Equatable, Sendable {
             guard try reader.read(UInt8.self) != 0 else { return }
             position = try Position(
                 timeline: reader.read(), sequence: reader.read(), time: reader.read())
+            if reader.remaining > 0 { position?.clockAdjustment = try reader.read(Int64.self) }
         } catch { return nil }
     }
 
@@ -85,6 +88,7 @@ public struct StandbyRecord: Equatable, Sendable {
             buffer.append(littleEndian: position.timeline)
             buffer.append(littleEndian: position.sequence)
             buffer.append(littleEndian: position.time)
+            if let adjustment = position.clockAdjustment { buffer.append(littleEndian: adjustment) }
         }
         return buffer.copyBytes()
     }
