@@ -8,13 +8,16 @@ public enum ReplicationLimits {
     static let offerRetryInterval = Interval.seconds(2)
     /// How long a witness leads without a node with keys that takes its entries, before it lets another witness try.
     static let witnessTimeout = Interval.seconds(1)
-    /// Bytes of replies that the deduplication table keeps for one origin. The oldest are dropped
-    /// first; the client then gets -UNCERTAIN.
+    /// Bytes of short replies that the deduplication table keeps for one origin. Further ones overflow.
     public static let keptBytesPerOriginMax = 4 << 20
-    /// The longest reply to a logged command that replicas keep in case the command is repeated.
-    /// Only the command's origin produces longer replies at all. A repeated command whose reply
-    /// was longer is told that it was executed (-UNCERTAIN, or -ONCEDONE under SKEIN.ONCE).
+    /// The longest reply that counts as short. A longer one overflows, or is not kept (`ReplyRetention`). A client session keeps
+    /// only short ones, and answers -ONCEDONE for the others.
     public static let keptReplyBytesMax = 64 << 10
+    /// The bounds of an entry's allowance for the overflowing replies of all origins. Beyond the allowance the oldest are dropped,
+    /// and a client whose node still asks for one gets -UNCERTAIN.
+    static let overflowReplyBytes = (16 << 20)...(1 << 30)
+    /// Bytes of replies after which an origin sends a `ReplyConfirmation`. An idle origin leaves no more with the replicas.
+    public static let unconfirmedReplyBytesMax = 1 << 20
     /// Bytes of large commands in reassembly, all origins together; beyond it, the oldest is given
     /// up (-TRYAGAIN). A single larger command is refused by the node that its client is connected
     /// to (`NodeLimits.largeCommandBytes`).

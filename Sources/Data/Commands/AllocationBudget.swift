@@ -41,11 +41,11 @@ public struct AllocationBudget: Sendable {
             bytes.append(varint: UInt64(overshoot))
         }
 
-        public init(from reader: inout ByteReader, hasOvershoot: Bool) throws(DecodeError) {
+        public init(from reader: inout ByteReader) throws(DecodeError) {
             term = try reader.readVarint()
             soft = Int(clamping: try reader.readVarint())
             hard = Int(clamping: try reader.readVarint())
-            overshoot = hasOvershoot ? Int(clamping: try reader.readVarint()) : .max
+            overshoot = Int(clamping: try reader.readVarint())
         }
     }
 

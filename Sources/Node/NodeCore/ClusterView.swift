@@ -63,6 +63,8 @@ public struct ClusterView {
     public private(set) var map: ClusterMap?
     /// Unlike a comparison with nil, this does not copy the map.
     public private(set) var hasMap = false
+    /// Whether the cluster's version lets replicas keep long replies until their origins confirm them.
+    public private(set) var keepsLongReplies = false
     /// Each group's last slot plus one: see `CommandPayload`.
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
     /// The tenant groups, in the order of their slots.
@@ -104,6 +106,7 @@ public struct ClusterView {
     public mutating func adopt(_ next: ClusterMap?) {
         guard let next, next != map else { return }
         (map, hasMap) = (next, true)
+        keepsLongReplies = next.clusterVersion >= ReplyConfirmation.since
         slotsEnds = Dictionary(
             uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
         tenantGroups = next.tenantGroups.map { (GroupID($0.id), $0.slots) }

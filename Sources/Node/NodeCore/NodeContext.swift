@@ -87,7 +87,8 @@ public struct NodeContext: ~Copyable {
     public var moment: Moment {
         Moment(
             now: now.boot, clock: clusterTime, ahead: cluster.ahead, liveness: liveness,
-            memory: capacity.memory.share)
+            memory: capacity.memory.share,
+            clientBytes: cluster.keepsLongReplies ? clientMemory.bytesMax : nil)
     }
 
     public mutating func reconcile(at time: Instant) { reconcileAt = time }

@@ -101,8 +101,8 @@ struct BulkReplies: ~Copyable {
         }
     }
 
-    /// Drops the replies of one kind and group, except write replies too large for replicas to retain, which could not
-    /// be resent.
+    /// Drops the replies of one kind and group, except long write replies. Replicas may not have retained those,
+    /// and the origin keeps the pieces that it has.
     mutating func drop(_ kind: PeerFrameKind, _ group: GroupID) {
         func isDropped(_ reply: Reply) -> Bool {
             reply.head.kind == kind && reply.head.group == group
@@ -112,11 +112,16 @@ struct BulkReplies: ~Copyable {
         replies.removeAll(where: isDropped)
     }
 
-    /// Whether the large reply to a write is queued here.
-    func holds(replyTo sequence: UInt64, of group: GroupID) -> Bool {
-        replies.contains {
-            $0.head.kind == .reply && $0.head.group == group && $0.sequence == sequence
-        }
+    /// Whether a copy of the large reply to a logged command is queued here, so that another one would be in vain.
+    ///
+    /// An origin may have discarded the pieces that were sent. It then resends a write, but not a wait. So a waiter's
+    /// reply counts only while all of it is queued.
+    func holds(replyTo sequence: UInt64, _ head: ReplyFrameHead) -> Bool {
+        head.kind != .readReply
+            && replies.contains {
+                $0.sequence == sequence && $0.head == head
+                    && (head.kind == .reply || $0.offset == 0)
+            }
     }
 
     func checkInvariants() {

@@ -128,7 +128,12 @@ public struct PeerLink: ~Copyable {
     ) {
         let head = ReplyFrameHead(kind, group, order)
         // The command was resent while its reply was still in flight.
-        if status == .evicted, bulk.holds(replyTo: sequence, of: group) { return }
+        if status == .evicted || status == .tooLong
+            || bytes.count > ReplicationLimits.keptReplyBytesMax,
+            bulk.holds(replyTo: sequence, head)
+        {
+            return
+        }
         let needed = bytes.count + ReplyRecord.overheadBytesMax
         // Small replies overtake a large one, to avoid head-of-line blocking between clients. Replies to the same
         // client stay in order.
@@ -155,7 +160,9 @@ public struct PeerLink: ~Copyable {
         moving bytes: inout ByteBuffer
     ) {
         invariant(bytes.count > PeerLimits.bodyBytesMax, "a short reply among the long ones")
-        bulk.append(ReplyFrameHead(kind, group, order), sequence, .complete, bytes.take())
+        let head = ReplyFrameHead(kind, group, order)
+        guard !bulk.holds(replyTo: sequence, head) else { return }
+        bulk.append(head, sequence, .complete, bytes.take())
     }
 
     /// Ends the reply frame that is still open. Must be called before any other client frame is

@@ -33,6 +33,8 @@ public struct Route: ~Copyable {
     private var refusals = 0
     /// The pieces of a long reply to a blocked client.
     private var partialWaiterReply = PartialReply()
+    /// Bytes of replies to logged commands since the last `ReplyConfirmation`.
+    private var unconfirmedReplyBytes = 0
 
     /// After a split or a merge, the former owners of the group's slots to which this node still has older commands in flight.
     public private(set) var fences: [Fence] = []
@@ -354,6 +356,17 @@ public struct Route: ~Copyable {
             // The wait itself does not count as the command's duration.
             return blocked.respond(sequence)?.item(queuedAt: now)
         }
+    }
+
+    /// Takes note that a logged command has got its reply. Once the replicas keep much for this node, tells them to free it.
+    ///
+    /// - Parameter bytes: nil if the reply was too long for its client.
+    public mutating func confirmReply(bytes: Int?, now: Instant) {
+        unconfirmedReplyBytes += bytes ?? ReplicationLimits.unconfirmedReplyBytesMax
+        guard unconfirmedReplyBytes >= ReplicationLimits.unconfirmedReplyBytesMax else { return }
+        unconfirmedReplyBytes = 0
+        let confirmation = ReplyConfirmation(writes: writes.replied, waiters: blocked.replied)
+        writes.append(confirmation, now: now)
     }
 
     // MARK: Groups that were split or merged

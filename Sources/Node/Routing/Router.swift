@@ -108,8 +108,8 @@ public struct Router: ~Copyable {
     }
 
     /// This node's replica has loaded a snapshot. The entries it skipped may have produced replies, and long replies
-    /// come only from its own log. So all pending commands are retransmitted; the leader then reports such a reply as
-    /// lost.
+    /// come only from its own log. So all pending commands are retransmitted, and get the replies that the snapshot
+    /// has brought along.
     public mutating func snapshotLoaded(_ group: GroupID, _ context: borrowing NodeContext) {
         routes[group].restart(now: context.now.boot)
     }

@@ -89,6 +89,10 @@ extension Clients {
             context.diagnostics.commands.stepForOthers()
             return nil
         }
+        if queue == .writes || queue == .waiters, context.cluster.keepsLongReplies {
+            router.routes[group].confirmReply(
+                bytes: status == .tooLong ? nil : reply.count, now: context.now.boot)
+        }
         if let round = item.session.round {
             router.respond(round: round, of: group, status, reply, context)
             return nil

@@ -3,18 +3,19 @@ internal import RESP
 
 @testable import Simulator
 
-/// Replies that are longer than replicas keep, and longer than client memory allows.
+/// Replies that are longer than an origin's fixed share, and longer than client memory allows.
 extension Scenario {
-    static let clientMemoryScenarios: [Scenario] = [
-        Scenario(
-            "long-logged-answers",
-            "transactions with answers too long to store run exactly once while leaders die",
-            options: smallClientMemory, play: longLoggedReplies),
-        Scenario(
-            "endless-answers",
-            "transactions read more than maxmemory-clients allows: clients are disconnected",
-            options: smallClientMemory, play: endlessReplies),
-    ]
+    static let clientMemoryScenarios: [Scenario] =
+        [
+            Scenario(
+                "long-logged-answers",
+                "transactions with long answers run exactly once while leaders die",
+                options: smallClientMemory, play: longLoggedReplies),
+            Scenario(
+                "endless-answers",
+                "transactions read more than maxmemory-clients allows: clients are disconnected",
+                options: smallClientMemory, play: endlessReplies),
+        ] + longReplyScenarios
 
     private static func smallClientMemory() -> SwarmOptions {
         var options = threeNodes()
@@ -66,6 +67,12 @@ extension Scenario {
         let count = try stage.call(2, to: 2, ClientCommand("GET", "long")).number ?? 0
         try stage.expect(
             (least...most).contains(count), "\(count) of \(least) to \(most) took effect")
+        // Only the client's node writes the whole reply to a transaction that just reads.
+        let read = ClientCommand("SRANDMEMBER", "blob", "-100")
+        stage.send(2, ClientCommand("MULTI"), read, ClientCommand("EXEC"))
+        _ = try stage.awaitReplies(2)
+        stage.pass(.milliseconds(200))
+        stage.compareStates()
     }
 
     private static func endlessReplies(_ stage: Stage) throws(ScenarioError) {

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import DequeModule
 internal import RESP
+internal import Settings
 
 /// The clients: they connect, send pipelines, read replies,
 /// time out, and finally read every object once more.
@@ -148,6 +149,7 @@ extension Simulation {
         trace.record(
             .reply, at: now, who: number, UInt64(clients[number].node),
             text: "from n\(clients[number].node): \(call.summary) -> \(reply.summary)")
+        checkDelivery(of: reply, to: call, client: number)
         let outcome = Outcome(of: reply)
         if case .rejected(let text) = outcome, text.hasPrefix("OOM") { counts.add(.memoryRefused) }
         replies += 1
@@ -162,6 +164,17 @@ extension Simulation {
         } else if isFinalReader {
             complainAboutLiveness("the last read \(call.summary) was answered by \(reply.summary)")
         }
+    }
+
+    /// A node that can reply has stayed up since it got the command, so the replicas must have kept the command's reply for it.
+    private func checkDelivery(
+        of reply: ParsedReply, to call: SimulatedClient.InFlight, client number: Int
+    ) {
+        // A clone's start supersedes its original, and relaxed syncs lose entries with their replies.
+        guard reply.errorText?.hasSuffix("its reply is lost") == true, !hasDroppedLongReplies,
+            !options.faults.disasters.contains(.clone), options.disk.mode == .always
+        else { return }
+        fail("delivery", "client \(number) has lost the reply to \(call.summary)")
     }
 
     private func pipelineEnded(client number: Int) {

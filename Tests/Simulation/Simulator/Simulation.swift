@@ -71,6 +71,8 @@ public final class Simulation {
     var map: ClusterMap?
     /// The cluster version has risen on some node.
     var hasRaisedVersion = false
+    /// Some node has run at a cluster version at which replicas keep no long replies.
+    var hasDroppedLongReplies = false
     /// The preconditions that a scenario has met; see `Stage.met`.
     var met: [Report.Precondition] = []
     /// Violations that the simulation found itself; the checker and the workloads keep their own.

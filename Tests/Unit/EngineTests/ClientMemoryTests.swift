@@ -43,7 +43,7 @@ import Testing
             let once = command("SKEIN.ONCE", String(id), "1", "LRANGE", "jobs", "0", "-1")
             let reply = cluster.ask(once, client)
             #expect(reply.hasPrefix("*1000\r\n") && reply.utf8.count > 1_000_000)
-            // No replica keeps a reply of this length.
+            // No session keeps a reply of this length.
             let again = cluster.ask(once, try cluster.open((node + 1) % 3))
             #expect(again.hasPrefix("-ONCEDONE "), "\(again.prefix(100))")
         }

@@ -288,6 +288,41 @@ import Testing
         #expect(elapsed < .seconds(10))
     }
 
+    @Test(arguments: [7, 1000, 1 << 20])
+    func `overflowing replies survive an image, which is cut anywhere`(sliceBytes: Int) throws {
+        var table = DeduplicationTable()
+        let origins = [Origin(node: 1, boot: 1), Origin(node: 2, boot: 1).ofWaiters]
+        let long = (0..<70_000).map { UInt8(truncatingIfNeeded: $0 % 251) }
+        for origin in origins {
+            table.confirm(NumberSet(), by: origin)
+            for number in [3, 1, 2] as [UInt64] {
+                let reply = ByteBuffer(copying: long.span.extracting(droppingFirst: Int(number)))
+                table.record(
+                    number, origin: origin, reply: reply, from: 0, overflowBytesMax: 1 << 20)
+            }
+        }
+        let (head, digest) = (Self.image(table), Self.digest(table))
+        let write = table.makeBodyWriter() ?? { _, _ in true }
+        // The image shows the table as it was.
+        for origin in origins { table.confirm(Self.numbers(1..<4), by: origin) }
+        #expect(table.overflowBytes == 0)
+
+        var reader = ByteReader(head.span)
+        var loaded = try DeduplicationTable(decoding: &reader)
+        var isComplete = false
+        while !isComplete {
+            var slice = ByteBuffer()
+            isComplete = write(&slice, sliceBytes)
+            let unused = slice.count - loaded.loadBody(slice.readable)
+            if unused > 0 || loaded.isLoading == isComplete { Issue.record("the body is misread") }
+        }
+        loaded.checkInvariants()
+        #expect(Self.digest(loaded) == digest)
+        for origin in origins {
+            #expect(Self.reply(of: 2, origin, in: loaded) == Array(long.dropFirst(2)))
+        }
+    }
+
     // MARK: Damaged snapshots
 
     @Test(arguments: 0..<20) func `a damaged table is refused or makes sense`(seed: UInt64) throws {

@@ -107,7 +107,7 @@ public struct Proposer: ~Copyable {
         invariant(payload.isEmpty, "an entry begins with the rest of another")
         CommandPayload.appendHeader(
             time: time, seed: seed, ceilings: state.ceilings(inTerm: core.term, moment),
-            to: &payload)
+            allowance: ReplyRetention.allowance(at: moment), to: &payload)
         payload.append(pending.runs.readable)
         let isTaken = propose(.commands, payload.readable, moment, &core, &effects)
         if isTaken, !pending.isAwaitedByPeers, commitNoticeDelay.nanoseconds > 0 {

@@ -11,11 +11,14 @@ public struct Moment {
     public let liveness: PairLiveness
     /// Nil if nothing is known that limits memory.
     public let memory: MemoryShare?
+    /// The memory that the node's clients may use, in bytes; nil while the cluster's version has no `ReplyRetention`.
+    public let clientBytes: Int?
 
     public init(
         now: Instant, clock: Int64?, ahead: Int64, liveness: PairLiveness,
-        memory: MemoryShare? = nil
+        memory: MemoryShare? = nil, clientBytes: Int? = nil
     ) {
+        self.clientBytes = clientBytes
         self.memory = memory
         self.now = now
         self.clock = clock

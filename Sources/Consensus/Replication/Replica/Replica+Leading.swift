@@ -254,7 +254,7 @@ extension Replica {
             let ceilings = state.ceilings(inTerm: core.term, moment)
             scripts.beginBatch(
                 exchange(&proposer.pending, with: .init()), at: time, ceilings: ceilings,
-                seed: random.next(), entry, &state)
+                allowance: ReplyRetention.allowance(at: moment), seed: random.next(), entry, &state)
         }
         guard let batch = scripts.continueBatch(now: moment.now, entry, &waiters, &state) else {
             return .waiting

@@ -6,6 +6,8 @@ internal import Raft
 struct BatchEntries: ~Copyable {
     private let time: LogTime
     private let ceilings: AllocationBudget.Ceilings?
+    /// See `ReplyRetention`.
+    private let allowance: Int
     /// Of commands in one entry, unless a single one is longer.
     private let entryBytes: Int
     private var seeds: SeededGenerator
@@ -20,7 +22,11 @@ struct BatchEntries: ~Copyable {
     private var header: RunHeader?
     private var commands = ByteBuffer()
 
-    init(time: LogTime, ceilings: AllocationBudget.Ceilings?, entryBytes: Int, seed: UInt64) {
+    init(
+        time: LogTime, ceilings: AllocationBudget.Ceilings?, allowance: Int, entryBytes: Int,
+        seed: UInt64
+    ) {
+        self.allowance = allowance
         self.ceilings = ceilings
         self.time = time
         self.entryBytes = entryBytes
@@ -32,7 +38,8 @@ struct BatchEntries: ~Copyable {
         if payload.count + commands.count + bytes > entryBytes { closeEntry() }
         if payload.isEmpty {
             seed = seeds.next()
-            CommandPayload.appendHeader(time: time, seed: seed, ceilings: ceilings, to: &payload)
+            CommandPayload.appendHeader(
+                time: time, seed: seed, ceilings: ceilings, allowance: allowance, to: &payload)
         }
         return CommandPayload.random(seed: seed, ordinal: ordinal + 1)
     }

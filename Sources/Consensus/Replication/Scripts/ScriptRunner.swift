@@ -78,7 +78,7 @@ public struct ScriptRunner: ~Copyable {
     /// Begins the speculative execution of the pending commands.
     mutating func beginBatch(
         _ pending: consuming Proposer.Pending, at time: LogTime,
-        ceilings: AllocationBudget.Ceilings?, seed: UInt64, _ entry: NextEntry,
+        ceilings: AllocationBudget.Ceilings?, allowance: Int, seed: UInt64, _ entry: NextEntry,
         _ state: inout ReplicatedState
     ) {
         // Only what is applied is an event.
@@ -96,8 +96,8 @@ public struct ScriptRunner: ~Copyable {
             time: time, queuedAt: pending.queuedAt, runs: pending.runs.take(), scriptsLeft: scripts,
             lastCondition: lastCondition,
             entries: BatchEntries(
-                time: time, ceilings: ceilings, entryBytes: ReplicationLimits.batchEntryBytes,
-                seed: seed),
+                time: time, ceilings: ceilings, allowance: allowance,
+                entryBytes: ReplicationLimits.batchEntryBytes, seed: seed),
             scripts: state.context.scripts, allocation: allocation)
     }
 

@@ -21,6 +21,8 @@ public enum CommandKind: UInt8 {
     case step = 6
     /// In place of a command whose script needs keys that are locked or in other groups. Only leaders log it.
     case returned = 7
+    /// A `ReplyConfirmation`.
+    case confirmation = 8
 
     public var isOnce: Bool { self == .once || self == .onceTransaction }
     public var isTransaction: Bool { self == .transaction || self == .onceTransaction }
@@ -45,6 +47,7 @@ public enum CommandKind: UInt8 {
         case .sessionOpening:
             return OnceCall.window(ofOpening: request) == nil ? nil : 1
         case .step: return request.count == 1 ? TransactionStep.version(of: request[0]) : nil
+        case .confirmation: return ReplyConfirmation(request) == nil ? nil : ReplyConfirmation.since
         case .effects, .returned: return nil
         }
     }
@@ -58,7 +61,7 @@ public enum CommandKind: UInt8 {
         _ body: (Request, CommandSpec, Int) -> Void
     ) {
         switch self {
-        case .sessionOpening, .effects, .step, .returned: return
+        case .sessionOpening, .effects, .step, .returned, .confirmation: return
         case .once, .onceTransaction:
             let inner: CommandKind = isTransaction ? .transaction : .command
             inner.forEachCommand(
@@ -81,7 +84,7 @@ public enum CommandKind: UInt8 {
         case .transaction: LoggedTransaction.runsScript(request)
         case .once: Self.script(of: OnceCall.command(of: request))
         case .onceTransaction: LoggedTransaction.runsScript(OnceCall.command(of: request))
-        case .sessionOpening, .effects, .step, .returned: false
+        case .sessionOpening, .effects, .step, .returned, .confirmation: false
         }
     }
 

@@ -5,8 +5,9 @@ internal import Store
 
 /// The payload of an entry of kind `commands`, and of a forward frame.
 ///
-///     payload:  u8 format version (3 to 5) | log time (`LogTime`) | u64 seed | [ceilings] | run ...
-///     ceilings: term | soft | hard | [overshoot]       (`AllocationBudget`; from version 4 on, overshoot from 5 on)
+///     payload:  u8 format version (3 or 5) | log time (`LogTime`) | u64 seed | [ceilings] | [allowance] | run ...
+///     ceilings: term | soft | hard | overshoot         (`AllocationBudget`; in version 5)
+///     allowance: u8 count of 8 MiB                     (`ReplyRetention`; if 128 is added to the version)
 ///     run:      origin node | origin boot | replied | first number | count | command ...
 ///     replied:  floor | count of ranges | (gap | length) ...         (`NumberSet`)
 ///     command:  u8 kind | u8 flags | u8 database | [user] | [import] | [client] | slots | after | length | arguments
@@ -45,32 +46,39 @@ internal import Store
 /// - 128: the command runs scripts. The leader executes it, and logs a `ScriptRun` instead, unless it came as a read.
 enum CommandPayload {
     static let version: UInt8 = 3
-    private static let versionWithCeilings: UInt8 = 4
-    private static let versionWithOvershoot: UInt8 = 5
+    private static let versionWithCeilings: UInt8 = 5
+    private static let hasAllowance: UInt8 = 0x80
+    private static let allowanceUnit = 8 << 20
 
+    /// - Parameter allowance: for long replies, in bytes. It is rounded down.
     static func appendHeader(
         time: LogTime, seed: UInt64, ceilings: AllocationBudget.Ceilings? = nil,
-        to bytes: inout ByteBuffer
+        allowance: Int = 0, to bytes: inout ByteBuffer
     ) {
-        bytes.append(ceilings == nil ? version : versionWithOvershoot)
+        let format = ceilings == nil ? version : versionWithCeilings
+        bytes.append(allowance > 0 ? format | hasAllowance : format)
         time.encode(into: &bytes)
         bytes.append(littleEndian: seed)
         ceilings?.encode(into: &bytes)
+        if allowance > 0 { bytes.append(UInt8(allowance / allowanceUnit)) }
     }
 
-    static func readHeader(
-        from reader: inout ByteReader
-    ) throws(DecodeError) -> (time: LogTime, seed: UInt64, ceilings: AllocationBudget.Ceilings?) {
-        var rest = reader
-        let format = try rest.read(UInt8.self)
-        let hasOvershoot = format == versionWithOvershoot
-        let hasCeilings = hasOvershoot || format == versionWithCeilings
-        if hasCeilings { _ = try reader.read(UInt8.self) } else { try reader.expectVersion() }
+    static func readHeader(from reader: inout ByteReader) throws(DecodeError) -> (
+        time: LogTime, seed: UInt64, ceilings: AllocationBudget.Ceilings?, allowance: Int
+    ) {
+        let first = try reader.read(UInt8.self)
+        let format = first & ~hasAllowance
+        guard format == version || format == versionWithCeilings else {
+            throw .invalid("payload version")
+        }
         let time = try LogTime(from: &reader)
         let seed: UInt64 = try reader.read()
-        guard hasCeilings else { return (time, seed, nil) }
-        let ceilings = try AllocationBudget.Ceilings(from: &reader, hasOvershoot: hasOvershoot)
-        return (time, seed, ceilings)
+        let ceilings = format == version ? nil : try AllocationBudget.Ceilings(from: &reader)
+        let allowance = format == first ? 0 : Int(try reader.read(UInt8.self)) * allowanceUnit
+        guard allowance <= ReplicationLimits.overflowReplyBytes.upperBound else {
+            throw .invalid("allowance")
+        }
+        return (time, seed, ceilings, allowance)
     }
 
     /// The generator of a command: `ordinal` is its place in an entry with this seed, from 1 on.

@@ -24,8 +24,9 @@ enum Arrival: Equatable {
 /// 2. Commands may finish in any order. One that waits for long holds up no other.
 /// 3. Each run of commands says which replies have arrived at the origin (`confirm`). These are
 ///    dropped.
-/// 4. Of the other replies, an origin's oldest are dropped when they take more than
-///    `ReplicationLimits.keptBytesPerOriginMax`. Their commands stay finished.
+/// 4. The other replies are in `KeptReplies` if they fit, and otherwise in `OverflowReplies`. When
+///    those exceed the entry's allowance (`ReplyRetention`), the origin with the most loses its
+///    oldest. Entries without an allowance drop from `KeptReplies` instead. The commands stay finished.
 /// 5. The table is a function of the applied log, so neither the encoding nor the digest may depend
 ///    on when memory was freed.
 struct DeduplicationTable: UninheritedPart {
@@ -33,8 +34,13 @@ struct DeduplicationTable: UninheritedPart {
         var origin: Origin
         var finished = NumberSet()
         var replies = KeptReplies()
+        var overflow = OverflowReplies()
 
         init(origin: Origin) { self.origin = origin }
+
+        func keepsReply(of number: UInt64) -> Bool {
+            replies.contains(number) || overflow.contains(number)
+        }
     }
 
     /// Sorted by node id. There are only a few.
@@ -86,6 +92,7 @@ struct DeduplicationTable: UninheritedPart {
         records[at].finished.formUnion(replied)
         records[at].replies.remove(0..<replied.floor)
         for range in replied.ranges.indices { records[at].replies.remove(replied.ranges[range]) }
+        if !records[at].overflow.isEmpty { records[at].overflow.remove(replied) }
     }
 
     /// Determines what to do with a command. Those from an earlier start of the origin's process
@@ -102,16 +109,18 @@ struct DeduplicationTable: UninheritedPart {
             return .early
         }
         duplicates += 1
-        return records[at].replies.contains(number) ? .repeated : .forgotten
+        return records[at].keepsReply(of: number) ? .repeated : .forgotten
     }
 
     /// Records that a command is finished, with its reply: the contents of `buffer` from `start`
     /// on.
     ///
     /// If the reply is too long to keep, `isKept` is false, and `buffer` may lack a part of it.
+    ///
+    /// - Parameter overflowBytesMax: the entry's allowance; 0 if it has none.
     mutating func record(
         _ number: UInt64, origin: Origin, reply buffer: borrowing ByteBuffer, from start: Int,
-        isKept: Bool = true
+        isKept: Bool = true, overflowBytesMax: Int = 0
     ) {
         guard let at = position(of: origin) else {
             invariantFailed("a reply of an unknown origin")
@@ -119,19 +128,45 @@ struct DeduplicationTable: UninheritedPart {
         invariant(!records[at].finished.contains(number), "command \(number) took effect twice")
         records[at].finished.insert(number..<number + 1)
         guard isKept else { return }
-        records[at].replies.append(
-            buffer.readable.extracting(start..<buffer.count), to: number)
+        let reply = buffer.readable.extracting(start..<buffer.count)
+        guard overflowBytesMax > 0, !records[at].replies.hasCapacity(forLength: reply.count) else {
+            return records[at].replies.append(reply, to: number)
+        }
+        shrinkOverflow(to: overflowBytesMax - OverflowReplies.cost(ofLength: reply.count))
+        records[at].overflow.insert(reply, to: number)
+    }
+
+    /// The cost of the overflowing replies of all origins.
+    var overflowBytes: Int { records.reduce(0) { $0 + $1.overflow.byteCount } }
+
+    private mutating func shrinkOverflow(to bytes: Int) {
+        while overflowBytes > max(0, bytes),
+            let largest = records.indices.max(by: {
+                records[$0].overflow.byteCount < records[$1].overflow.byteCount
+            })
+        {
+            records[largest].overflow.removeFirst()
+        }
+    }
+
+    /// Whether a finished command's reply is among the `OverflowReplies`.
+    func hasOverflowed(_ number: UInt64, origin: Origin) -> Bool {
+        position(of: origin).map { records[$0].overflow.contains(number) } ?? false
     }
 
     /// Whether a finished command's reply is still kept.
     func keepsReply(of number: UInt64, origin: Origin) -> Bool {
-        position(of: origin).map { records[$0].replies.contains(number) } ?? false
+        position(of: origin).map { records[$0].keepsReply(of: number) } ?? false
     }
 
     /// Appends the kept reply of a repeated command.
     func appendReply(of number: UInt64, origin: Origin, to output: inout ByteBuffer) {
         guard let at = position(of: origin) else { invariantFailed("the origin was forgotten") }
-        records[at].replies.copy(number, to: &output)
+        if records[at].replies.contains(number) {
+            records[at].replies.copy(number, to: &output)
+        } else {
+            records[at].overflow.copy(number, to: &output)
+        }
     }
 
     func checkInvariants() {
@@ -141,35 +176,63 @@ struct DeduplicationTable: UninheritedPart {
                 "origins out of order")
             records[at].finished.checkInvariants()
             records[at].replies.checkInvariants(to: records[at].finished)
+            records[at].overflow.checkInvariants(to: records[at].finished)
         }
     }
 
     // MARK: Images
     //
-    //     count of origins | (node | boot | finished | replies) ...      LEB128, by node
+    //     count of origins | (node | boot | finished | replies | [overflow]) ...      LEB128, by node
     //
-    // See `NumberSet` and `KeptReplies` for the last two.
+    // See `NumberSet`, `KeptReplies` and `OverflowReplies`. The last follows if `hasOverflow` is added to the node.
+
+    private static let hasOverflow: UInt64 = 1 << 16
 
     func encode(into image: inout ByteBuffer) {
         image.append(varint: UInt64(records.count))
         for record in records {
-            image.append(varint: UInt64(record.origin.node))
+            let flag = record.overflow.isEmpty ? 0 : Self.hasOverflow
+            image.append(varint: UInt64(record.origin.node) | flag)
             image.append(varint: record.origin.boot)
             record.finished.encode(into: &image)
             record.replies.encode(into: &image)
+            if flag != 0 { record.overflow.encode(into: &image) }
         }
+    }
+
+    func makeBodyWriter() -> BodyWriter? {
+        var writers = records.filter { !$0.overflow.isEmpty }.map { $0.overflow.makeBodyWriter() }
+        guard !writers.isEmpty else { return nil }
+        return { image, end in
+            while let write = writers.first, write(&image, end) { writers.removeFirst() }
+            return writers.isEmpty
+        }
+    }
+
+    var isLoading: Bool { records.contains { $0.overflow.isLoading } }
+
+    mutating func loadBody(_ bytes: Span<UInt8>) -> Int {
+        var used = 0
+        for at in records.indices {
+            used += records[at].overflow.loadBody(bytes.extracting(droppingFirst: used))
+        }
+        return used
     }
 
     init() {}
 
     init(decoding reader: inout ByteReader) throws(DecodeError) {
         for _ in 0..<(try reader.readCount()) {
-            guard let node = UInt16(exactly: try reader.readVarint()),
+            let word = try reader.readVarint()
+            guard let node = UInt16(exactly: word & ~Self.hasOverflow),
                 records.last.map({ $0.origin.node < node }) ?? true
             else { throw .invalid("origin") }
             var record = Record(origin: Origin(node: node, boot: try reader.readVarint()))
             record.finished = try NumberSet(from: &reader)
             record.replies = try KeptReplies(from: &reader, to: record.finished)
+            if word & Self.hasOverflow != 0 {
+                record.overflow = try OverflowReplies(from: &reader, to: record.finished)
+            }
             records.append(record)
         }
     }
@@ -181,6 +244,7 @@ struct DeduplicationTable: UninheritedPart {
             hash.feed(record.origin.boot)
             record.finished.feed(into: &hash)
             record.replies.feed(into: &hash)
+            record.overflow.feed(into: &hash)
         }
     }
 }

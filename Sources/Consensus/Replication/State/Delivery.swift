@@ -6,7 +6,7 @@ internal import Raft
 /// The results of applying entries that concern only this node: replies to its clients, how long they may be, and
 /// notices to other nodes. They differ between nodes and never affect the replicated state.
 struct Delivery: ~Copyable {
-    /// This node as an origin. Only the origin writes long replies to logged commands, or the leader for one that has no
+    /// This node as an origin. It delivers its own long replies to logged commands, or the leader does if it has no
     /// replica.
     var here = Origin(node: 0, boot: 0)
     /// The nodes that vote in the group, while this replica leads it; otherwise nil.

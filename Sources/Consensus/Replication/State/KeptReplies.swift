@@ -2,7 +2,7 @@ internal import Bytes
 internal import DequeModule
 internal import Store
 
-/// The replies to one origin's commands that the origin has not confirmed, by the commands'
+/// The short replies to one origin's commands that the origin has not confirmed, by the commands'
 /// numbers. Their size is limited: the oldest are dropped first.
 ///
 /// Only the replies and the order in which they were recorded are part of the state. What removed
@@ -55,6 +55,12 @@ struct KeptReplies {
         for number in order {
             if let reply = find(number) { body(reply) }
         }
+    }
+
+    /// Whether `append` takes a reply of this length without dropping another.
+    func hasCapacity(forLength length: Int) -> Bool {
+        length <= ReplicationLimits.keptReplyBytesMax
+            && byteCount + length + Self.overheadBytes <= ReplicationLimits.keptBytesPerOriginMax
     }
 
     mutating func append(_ reply: Span<UInt8>, to number: UInt64) {
@@ -177,10 +183,7 @@ struct KeptReplies {
                 throw .invalid("number of a reply")
             }
             let reply = try reader.readLengthPrefixed()
-            guard reply.count <= ReplicationLimits.keptReplyBytesMax,
-                byteCount + reply.count + Self.overheadBytes
-                    <= ReplicationLimits.keptBytesPerOriginMax
-            else { throw .invalid("reply length") }
+            guard hasCapacity(forLength: reply.count) else { throw .invalid("reply length") }
             append(reply, to: number)
         }
     }

@@ -165,13 +165,14 @@ extension ReplicatedState {
         _ payload: Span<UInt8>, _ delivery: inout Delivery
     ) throws(DecodeError) {
         var reader = ByteReader(payload)
-        let (time, seed, ceilings) = try CommandPayload.readHeader(from: &reader)
+        let (time, seed, ceilings, allowance) = try CommandPayload.readHeader(from: &reader)
         var (done, ordinal): (Int, UInt64) = (0, 0)
         if let resumed = suspension.take() {
             _ = try reader.readBytes(reader.remaining - resumed.bytesLeft)
             (done, ordinal) = (resumed.commands, resumed.ordinal)
         } else {
             advance(to: time)
+            retention = ReplyRetention(allowance: allowance)
         }
         context.allocation.beginEntry(with: ceilings)
         let hasSkips = !skipList.isEmpty
@@ -259,6 +260,10 @@ extension ReplicatedState {
             status = .skipped
         case .forgotten:
             status = .evicted
+        case .repeated
+        where !delivery.replies(origin) && deduplication.hasOverflowed(sequence, origin: origin):
+            // The origin's own replica has it. A copy here would only be discarded.
+            status = .evicted
         case .repeated:
             deduplication.appendReply(of: sequence, origin: origin, to: &context.reply.bytes)
             // Only a command that was not executed has no reply.
@@ -287,9 +292,7 @@ extension ReplicatedState {
             if status == .returned || status == .moved && returned.includesMoved {
                 returned.add(sequence, of: origin)
             }
-            deduplication.record(
-                sequence, origin: origin, reply: context.reply.bytes, from: start,
-                isKept: !isLong(from: start) && context.nondeterministicReads != .used)
+            finish(sequence, of: origin, replyFrom: start)
         }
         if !lockQueue.isEmpty { lockQueue.remove(id) }
         // The coordinator needs the reply to a step to end its transaction.
@@ -326,7 +329,9 @@ extension ReplicatedState {
         {
             // The origin finds the reply, or its absence, when its replica applies the entry. So it publishes the
             // messages of scripts in the order of the log.
+            let isHuge = context.reply.bytes.count - start > ReplicationLimits.replyLimitMin
             context.reply.bytes.truncate(to: start)
+            if isHuge { context.reply.bytes.trim(toCapacity: ReplicationLimits.replyLimitMin) }
             return
         }
         if status == .tooLong {
@@ -349,17 +354,15 @@ extension ReplicatedState {
     }
 
     /// Limits the reply to a logged command. Every replica writes the reply, but only the origin
-    /// needs more of it than is kept. Elsewhere a transaction that reads gigabytes must cost
-    /// nothing.
+    /// needs more of it than is kept. `allowLongReply` may raise the limit.
     ///
     /// - Returns: the bytes beyond which the client is disconnected. That may be less than replicas keep.
     @discardableResult
     mutating func limitReply(
         of origin: Origin, isPipelined: Bool = false, _ delivery: borrowing Delivery
     ) -> Int {
-        // The writer may cut a reply up to 64 bytes before the limit. With this margin a reply that
-        // it cuts is certainly too long to keep, so all replicas keep the same replies.
-        let least = ReplicationLimits.keptReplyBytesMax + 128
+        retention.isGranted = false
+        let least = retention.writerLimit
         guard delivery.replies(origin) else {
             context.reply.limitReply(to: least)
             return .max
@@ -371,7 +374,7 @@ extension ReplicatedState {
         return limit
     }
 
-    /// Whether the reply that begins at `start` is too long to keep. All replicas agree on this.
+    /// Whether the reply that begins at `start` is not a short one. All replicas agree on this.
     func isLong(from start: Int) -> Bool {
         context.reply.isCut
             || context.reply.bytes.count - start > ReplicationLimits.keptReplyBytesMax

@@ -44,6 +44,7 @@ extension ReplicatedState {
         if command.kind == .effects {
             let client = command.flags.trackingClient
             if client != 0 { context.writer = origin.writer(client: client) }
+            allowLongReply()
             return try applyRun(command, origin: origin)
         }
         guard isRetired || hasSlots(upTo: command.slotsEnd) else { return .moved }
@@ -53,7 +54,7 @@ extension ReplicatedState {
             swap(&decoder, &arguments)
             defer { swap(&decoder, &arguments) }
             _ = try decoder.decode(command.arguments)
-            return run(decoder.request(over: command.arguments), command.kind)
+            return execute(decoder.request(over: command.arguments), command.kind, of: origin)
         }
         let reference = try LargeReference(decoding: command.arguments)
         guard let owner = reassembly.take(origin: origin, reference: reference) else {
@@ -70,7 +71,19 @@ extension ReplicatedState {
         }
         context.argumentOwner = owner
         defer { context.argumentOwner = nil }
-        return run(parser.request(over: owner.span), command.kind)
+        return execute(parser.request(over: owner.span), command.kind, of: origin)
+    }
+
+    private mutating func execute(_ request: Request, _ kind: CommandKind, of origin: Origin)
+        -> ReplyStatus
+    {
+        if kind == .confirmation {
+            ReplyConfirmation(request)?.apply(to: &deduplication, origin: origin)
+            context.reply.ok()
+            return .complete
+        }
+        if mayHoldOnlyCopy(request, kind) { allowLongReply() }
+        return run(request, kind)
     }
 
     private mutating func run(_ request: Request, _ kind: CommandKind) -> ReplyStatus {
@@ -95,8 +108,8 @@ extension ReplicatedState {
         case .step:
             applyStep(request[0])
             return .complete
-        case .effects, .returned:
-            invariantFailed("what a leader logs for a script is not a request")
+        case .effects, .returned, .confirmation:
+            invariantFailed("\(kind) is not a client's request")
         }
     }
 

@@ -53,7 +53,7 @@ extension ReplicatedState {
         switch command.kind {
         case .effects: return "all writes of a script"
         case .step: return "this group's part of a cross-group transaction"
-        case .returned, .sessionOpening: return "a command that changes no key"
+        case .returned, .sessionOpening, .confirmation: return "a command that changes no key"
         case .command, .transaction, .once, .onceTransaction: break
         }
         guard command.flags.isDisjoint(with: [.abandoned, .growthRefused]) else {

@@ -31,6 +31,8 @@ public struct ReplicatedState: ~Copyable {
     /// Incremented whenever `map` is set.
     public private(set) var mapVersion = 0
     var deduplication = DeduplicationTable()
+    /// Of the entry that is being applied.
+    var retention = ReplyRetention()
     var reassembly = Reassembly()
     var transactions = TransactionTable()
     var lockQueue = LockQueue()

@@ -223,9 +223,7 @@ extension ReplicatedState {
                 present.keep(context.attempt?.lastIDs ?? [], of: waiter)
                 return false
             }
-            deduplication.record(
-                id.number, origin: id.origin.ofWaiters, reply: context.reply.bytes, from: start,
-                isKept: !isLong(from: start))
+            finish(id.number, of: id.origin.ofWaiters, replyFrom: start)
         }
         present.served(waiter)
         delivery.served.append(id)

@@ -64,7 +64,7 @@ public struct BlockedClients: ~Copyable {
     public private(set) var byteCount = 0
     private var last: UInt64 = 0
     /// The numbers that need no reply any more.
-    private var replied = NumberSet()
+    private(set) var replied = NumberSet()
     private var nextRange = 0
     /// What the leader has not been told yet.
     private var news = Deque<(kind: WaiterUpdate, number: UInt64)>()

@@ -29,7 +29,7 @@ public struct CommandQueue: ~Copyable {
     private var held = HeldCommands()
     var partialReply = PartialReply()
     /// The commands that need no reply any more. Its floor is the oldest one without a reply.
-    private var replied = NumberSet()
+    private(set) var replied = NumberSet()
     /// The position of the first range that the next run names, if there are too many for one run.
     private var nextRange = 0
     /// Each session's last command that timed out after it was sent, and the highest of these numbers. They may still
@@ -144,6 +144,15 @@ public struct CommandQueue: ~Copyable {
         return push(
             session: item.session, ticket: item.ticket, length: bytes.count - before,
             command: item.command, behind: distance, now: item.queuedAt)
+    }
+
+    /// Appends a confirmation, whose own reply nobody waits for.
+    mutating func append(_ confirmation: ReplyConfirmation, now: Instant) {
+        let item = Item(session: .none, ticket: 0, command: CommandStatistics.none, queuedAt: now)
+        _ = append(
+            item, .confirmation, after: 0, flags: [], database: 0,
+            arguments: confirmation.arguments)
+        passSettled()
     }
 
     private mutating func push(

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import PeerProtocol
+internal import Replication
 
 /// Rolling upgrades. Some nodes restart with a newer version while faults happen; in the end an
 /// operator upgrades the others one by one.
@@ -29,6 +30,7 @@ extension Simulation {
 
     /// Called after every turn.
     func watchVersions(_ process: SimulatedProcess, of number: Int) {
+        if process.clusterVersion ?? .max < ReplyConfirmation.since { hasDroppedLongReplies = true }
         guard options.mixesVersions else { return }
         if !process.hasMetOtherVersion,
             process.peerVersions.contains(where: { $0 != nodes[number].version })

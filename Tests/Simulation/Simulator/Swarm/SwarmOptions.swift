@@ -231,6 +231,8 @@ public struct SwarmOptions: Sendable {
         }
         drawRegions(seed: seed, isWanted: hasRegions)
         drawDefaults(seed: seed)
+        // Entries that are lost would bring a delivered job back.
+        if largeBytesMax >= 100_000, disk.mode == .always { workloads.append(.longReplies) }
     }
 
     /// Pipeline order, clones, frozen waiters and virtual machines.
@@ -463,7 +465,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch, transfers, stale, cached, evictable, changes, etcd, search, order
+        watch, transfers, stale, cached, evictable, changes, etcd, search, order, longReplies
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -494,6 +496,7 @@ public enum WorkloadKind: CaseIterable, Sendable {
                 mayClocksStop: options.faults.disasters.contains(.pauseMachine))
         case .changes: ChangesWorkload()
         case .order: OrderWorkload()
+        case .longReplies: LongReplyWorkload()
         case .etcd: EtcdWorkload(options)
         case .search: SearchWorkload(keys: 4, spansGroups: options.spansGroups)
         case .cached: CacheWorkload(keys: 3)
