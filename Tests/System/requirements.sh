@@ -57,16 +57,18 @@ need_go_redis() (
     }
 )
 
-# need_previous_release: builds the programs of 0.1 from this repository's history, once. That takes about a quarter of an hour.
+# need_previous_release: builds the programs of 0.2 from this repository's history, once. That takes about a quarter of an hour.
 need_previous_release() {
     previous=$root/.build/previous-release
-    [ ! -e "$previous/complete" ] || return 0
-    say "building Skein 0.1"
+    commit=d6e43677
+    [ "$(cat "$previous/complete" 2>/dev/null)" != "$commit" ] || return 0
+    say "building Skein 0.2"
+    rm -rf "$previous"
     mkdir -p "$previous"
-    git -C "$root" archive da18ecbd | tar -x -C "$previous"
-    env -u SKEIN_SERVER -u SKEIN_CI SKEIN_COMMIT=da18ecbd SKEIN_NIO_UNOPTIMIZED=1 sh -c \
+    git -C "$root" archive "$commit" | tar -x -C "$previous"
+    env -u SKEIN_SERVER -u SKEIN_CI SKEIN_COMMIT="$commit" SKEIN_NIO_UNOPTIMIZED=1 sh -c \
         '. "$(dirname "$0")/lib.sh" && need_programs skein skein-gateway skein-s3 skein-operator' "$previous/scripts/build"
-    touch "$previous/complete"
+    echo "$commit" >"$previous/complete"
 }
 
 case "$1" in

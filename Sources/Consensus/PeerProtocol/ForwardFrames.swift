@@ -77,8 +77,7 @@ public enum ReplyStatus: UInt8, Sendable {
     /// Not executed, and to be sent again through the log: a read has met a lock, a script needs keys that the group cannot
     /// give it, or the client's previous command was not executed either.
     case returned = 8
-    /// There is an element for a blocking command. The leader pops it once the client's node has accepted. Since cluster
-    /// version 7.
+    /// There is an element for a blocking command. The leader pops it once the client's node has accepted.
     case offered = 9
 }
 

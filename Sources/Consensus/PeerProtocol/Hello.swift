@@ -156,7 +156,7 @@ public struct Hello: Equatable, Sendable {
     public var tlsPort: UInt16 = 0
     /// The `ClusterSettings.version` that is in force on the node.
     public var settingsVersion: UInt64 = 0
-    /// Version 0.1 neither sends nor reads this.
+    /// How well the node's disk responds.
     public var disk = DiskCondition.ok
     /// The disk space that the data directory can have, used or free, in bytes; 0 if that is not known, and for a witness.
     public var diskBytes = 0

@@ -108,9 +108,9 @@ public enum PeerFrameKind: UInt8, Sendable {
     case snapshotDelegation = 51
     /// Like `snapshotPiece`, from such a replica.
     case delegatedPiece = 52
-    /// Kinds of commands that were slow at the sender: `(u32 CostKey | u32 mean microseconds) ...`. Since cluster version 7.
+    /// Kinds of commands that were slow at the sender: `(u32 CostKey | u32 mean microseconds) ...`.
     case commandCosts = 53
-    /// A leading part of a map that exceeds a frame. Further parts follow at once, the last one as `welcome`. Since cluster version 7.
+    /// A leading part of a map that exceeds a frame. Further parts follow at once, the last one as `welcome`.
     case mapPiece = 54
     /// Like `forwardRead`, from a node whose replica was in the addressed term after the reads had arrived. Since cluster version 8.
     case confirmedRead = 60

@@ -15,20 +15,12 @@ public enum EntryKind: UInt8, Sendable {
     case fragment = 5
     /// Active expiry: at most n keys due at time t.
     case expire = 6
-    /// The effects of a script or transaction with the versions it read.
-    case guardedEffects = 7
-    /// An origin's deduplication table.
-    case session = 8
     /// A CONFIG directive that influences the applied state.
     case configuration = 9
     /// Splits the group's slot range.
     case split = 10
     /// Announces a split or merge: the group takes no new cross-group transactions until then. Or cancels that.
     case closing = 11
-    /// Reserved.
-    case commit = 12
-    /// Reserved.
-    case abort = 13
     /// Changes the group's members (`GroupMembers`). Only the core proposes it.
     case membership = 14
     /// Makes all replicas take a digest of some slots, for comparison.

@@ -130,7 +130,7 @@ extension Selector {
     /// A command that a rule names, and that some nodes of a cluster at this version may not know.
     func command(newerThan version: UInt32) -> CommandSpec? {
         CommandTable.all.first { spec in
-            spec.namedSince > version
+            spec.since > version
                 && commandRules.contains { Self.rule($0, names: spec.name.description.utf8) }
         }
     }

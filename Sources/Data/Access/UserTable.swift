@@ -185,12 +185,12 @@ public struct UserTable: Sendable {
     public static func refusal(
         of table: @autoclosure () -> UserTable?, atClusterVersion version: UInt32
     ) -> String? {
-        guard CommandTable.all.contains(where: { $0.namedSince > version }) else { return nil }
+        guard CommandTable.all.contains(where: { $0.since > version }) else { return nil }
         for user in table()?.all ?? [] {
             for selector in user.rules.selectors {
                 guard let spec = selector.command(newerThan: version) else { continue }
                 return
-                    "the rules of user \(String(decoding: user.name, as: UTF8.self)) name \(spec.name), which needs cluster version \(spec.namedSince)"
+                    "the rules of user \(String(decoding: user.name, as: UTF8.self)) name \(spec.name), which needs cluster version \(spec.since)"
             }
         }
         return nil

@@ -26,14 +26,9 @@ public struct CommandTraits: OptionSet, Sendable {
     public static var cheap: Self { Self(rawValue: 1 << 9) }
     /// The sizes of its arguments and keys do not bound its work: an offset can create a large value, or a pattern name other keys.
     public static var unbounded: Self { Self(rawValue: 1 << 10) }
-    /// It works at cluster version 6, but nodes of Skein 0.1 do not know its name.
-    public static var newInVersion7: Self { Self(rawValue: 1 << 11) }
 }
 
 extension CommandSpec {
-    /// The first cluster version at which all nodes know its name, so that an ACL rule may use it.
-    public var namedSince: UInt32 { traits.contains(.newInVersion7) ? 7 : since }
-
     /// Whether it can take much longer than the size of its arguments explains.
     public var mayBeSlow: Bool { !flags.contains(.fast) && !traits.contains(.cheap) }
 

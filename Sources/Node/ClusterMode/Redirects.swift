@@ -82,9 +82,9 @@ public enum Redirects {
         }
     }
 
-    /// Whether `redirect-to replicas` is in force. It needs `Feed.Verb.count`, which came with cluster version 7.
+    /// Whether `redirect-to replicas` is in force.
     public static func usesReplicas(_ context: borrowing NodeContext) -> Bool {
-        context.configuration.redirectTo == .replicas && context.cluster.clusterVersion >= 7
+        context.configuration.redirectTo == .replicas
     }
 
     /// The MOVED error with which a removed node redirects a client to one of the group's last known replicas. Nil if

@@ -32,7 +32,7 @@ public struct CommandIntake: ~Copyable {
     ) {
         do throws(DecodeError) {
             try replicas[group].receive(
-                news: news, from: context.origin, clusterVersion: context.cluster.clusterVersion,
+                news: news, from: context.origin,
                 refusing: context.growthRefusal(in: group),
                 now: context.now.boot)
         } catch {

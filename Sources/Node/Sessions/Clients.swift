@@ -314,7 +314,7 @@ public struct Clients: ~Copyable {
         hostRequests.move(to: &outbox.hostRequests)
         dispatcher.gate.audit.flush(into: &outbox, context)
         dispatcher.bus.flush(&peers)
-        if !dispatcher.costs.news.isEmpty { sendCosts(&peers, context) }
+        if !dispatcher.costs.news.isEmpty { sendCosts(&peers) }
         dispatcher.turn += 1
     }
 

@@ -45,18 +45,15 @@ public final class ClusterFeed {
 
     public func facts() throws -> ClusterFacts {
         let parts = try call(words("STATE"), on: try connect().node).elements
-        guard parts.count >= 4, let map = parts[0].bytes, let skipped = parts[1].bytes else {
+        guard parts.count >= 6, let map = parts[0].bytes, let skipped = parts[1].bytes else {
             throw Self.malformed
         }
         var reader = ByteReader(skipped.span)
         let skipList = try CommandPosition.readList(from: &reader)
-        // A node of version 0.1 sends no more than four parts.
-        let dates = parts.dropFirst(4).map { Int64($0.integer) }
         return ClusterFacts(
             map: try ClusterMap(decoding: map.span), skipList: skipList,
             systemIndex: UInt64(clamping: parts[2].integer), hasArchive: parts[3].integer == 1,
-            date: dates.first ?? SystemClock.reading().wall,
-            backupRequest: dates.dropFirst().first ?? 0)
+            date: Int64(parts[4].integer), backupRequest: Int64(parts[5].integer))
     }
 
     func entries(of group: UInt32, from first: UInt64, through last: UInt64 = .max) throws

@@ -6,7 +6,7 @@ internal import ToolSupport
 /// Notices that the primary no longer writes to a standby's archive.
 struct HeartbeatWatch {
     private static let readMilliseconds: Int64 = 1000
-    /// Two missed heartbeats of version 0.1, and some difference between the clocks.
+    /// It allows for a long `archive-interval`, and for some difference between the clocks.
     private static let silenceMillisecondsMax: Int64 = 180_000
 
     /// The last result of `ArchiveReader.completeAt`.

@@ -72,7 +72,6 @@ final class StandbyCopy {
                 try target.retrying { try $0.info("raft")["raft_cluster_version"] }.flatMap {
                     UInt32($0)
                 } ?? 0
-            keys.sendsImages = clusterVersion >= KeyTransfer.imagesSince
             tenants.marksCopies = clusterVersion >= Tenant.completeCopiesSince
         }
         let settings = try replay.map().settings

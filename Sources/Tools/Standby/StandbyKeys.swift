@@ -35,8 +35,6 @@ final class StandbyKeys {
 
     /// What `write` will send. It keeps whatever fails.
     let changes = ChangedKeys()
-    /// Whether the standby's cluster version has SKEIN.LOAD.
-    var sendsImages = false
 
     private let target: ImportTarget
     /// The replayed group of each slot.
@@ -154,7 +152,7 @@ final class StandbyKeys {
         throws
     {
         try node.call(["SELECT", "\(database)"])
-        let pipeline = TransferPipeline(to: node, KeyTransfer(sendsImages: sendsImages))
+        let pipeline = TransferPipeline(to: node, KeyTransfer(sendsImages: true))
         var reached: [[UInt8]: KeyTransfer.Position] = [:]
         for key in keys {
             var position = positions[database].removeValue(forKey: key.name)

@@ -22,8 +22,8 @@ def test_from_the_previous_release(site):
     for image in "skein:2", "skein:previous", "skein:2":
         with cluster.step("to %s, with the version held" % image, restarts=3):
             cluster.change(image=image, holdVersion=True)
-        assert (cluster.images(), versions()) == ([image] * 3, {"raft_cluster_version:6"})
+        assert (cluster.images(), versions()) == ([image] * 3, {"raft_cluster_version:7"})
     with cluster.step("release of the hold"):
         cluster.change(holdVersion=False)
-        wait(lambda: versions() == {"raft_cluster_version:7"}, "the cluster version has risen", LIMIT_SECONDS)
+        wait(lambda: versions() == {"raft_cluster_version:8"}, "the cluster version has risen", LIMIT_SECONDS)
     writer.finish()

@@ -9,16 +9,13 @@ import pytest
 from Tests.Tools.differential.modules.cases import QUERIES, execute, is_refusal, verdict
 from Tests.Tools.differential.modules.main import search_episode, shown
 from Tests.Tools.differential.modules.schemas import INDEX
-from ..etcd.client import refusal
-from ..etcd.support import EtcdSite
-from ..harness import PREVIOUS, SERVER, wait
-from ..harness.resp import Connection, Error, info, table
+from ..harness import PREVIOUS, wait
+from ..harness.resp import Connection, Error, table
 
 
-def mixed(site, *lines, new=()):
-    """Returns the nodes, the new one first. Only that one gets the directives in `new`."""
+def mixed(site, *lines):
+    """Returns the nodes, the new one first."""
     members = site.members(3, "cluster-version-hold yes", *lines)
-    members[0].lines += new
     for node in members[1:]:
         node.server = os.path.join(PREVIOUS, "skein-server")
     return [node.ready() for node in [node.start() for node in members]]
@@ -28,9 +25,7 @@ def test_rules_that_name_new_commands(site):
     """An old node would exit. The names come from the programs, so that a future command cannot be forgotten."""
     members = mixed(site)
     new, old = (site.client(node.port) for node in members[:2])
-    names = set(site.client(site.node("single").start().ready().port)("COMMAND LIST")) - set(old("COMMAND LIST"))
-    assert names
-    for name in names:
+    for name in set(site.client(site.node("single").start().ready().port)("COMMAND LIST")) - set(old("COMMAND LIST")):
         reply = new("ACL", "SETUSER", "user", b"+" + name)
         assert isinstance(reply, Error) and "needs cluster version" in reply, name
     assert new("ACL SETUSER user +@all -ft.search") == "OK"
@@ -38,14 +33,15 @@ def test_rules_that_name_new_commands(site):
         node.check()
 
 
-def test_file_with_a_rule_that_names_a_new_command(site):
-    """The new node enforces its own users, and does not pass them on."""
-    members = mixed(site, new=["user default on >secret ~* &* +@all", "user reader on >secret +ft.explain"])
-    new, old = (site.client(node.port) for node in members[:2])
-    assert new("GET key").startswith("NOAUTH")
-    assert new("AUTH secret") == "OK" and new("SET key value") == "OK"
-    members[0].logs("settings-not-stored", "needs cluster version")
-    assert old("ACL USERS") == [b"default"]
+def test_long_replies(site):
+    """An old node would exit at an entry that tells it to keep or to free a long reply."""
+    members = mixed(site)
+    job = b"j" * 2_000_000
+    for leader in 1, 2:
+        place_leaders(site, members, [leader])
+        for node in members:
+            client = site.client(node.port)
+            assert [client("RPUSH", "jobs", job), client("LPOP jobs"), client("DEL jobs")] == [1, job, 0]
     for node in members:
         node.check()
 
@@ -104,21 +100,3 @@ def test_aggregation_through_an_old_node(site):
     assert new.many([["JSON.SET", "document:%d" % number, "$", '{"n": %d}' % number] for number in range(12)]) == ["OK"] * 12
     place_leaders(site, members, [1])
     assert old("FT.AGGREGATE documents * GROUPBY 0 REDUCE SUM 1 @n AS sum DIALECT 3") == [1, [b"sum", b"66"]]
-
-
-def test_tenant_snapshot_with_replicas_on_old_nodes(site):
-    """An old node would exit at the request."""
-    members = EtcdSite(site).members(4, "cluster-version-hold yes", "replication-factor 3", "auto-split no")
-    for node in members:
-        node.server = os.path.join(PREVIOUS, "skein-server")
-        node.start()
-    for node in members:
-        node.ready().serves_etcd()
-    new = next(node for node in members if "leads=" not in info(node.port, "etcd")["etcd_tenant_default"])
-    new.stop()
-    new.server = SERVER
-    client = new.restart().grpc()
-    client.put("key")
-    assert refusal(client.stream("Snapshot").next) == (14, "skein: no node that can be reached has a current replica of the tenant")
-    for node in members:
-        node.check()

@@ -136,7 +136,7 @@ def test_upgrade_back_and_again(site):
         cluster.tool("backup", "take", site.path("backup"), "--encryption-key-file", cluster.production.key_file, program=OLD_TOOL)
 
         cluster.replace(SERVER)
-        assert cluster.versions() == {"6"}
+        assert cluster.versions() == {"7"}
         # The old programs must read what the new ones have written.
         cluster.tool("group", "split", 1)
         for node in [*cluster.members, cluster.standby]:
@@ -146,12 +146,12 @@ def test_upgrade_back_and_again(site):
         points["back"] = cluster.mark("back")
 
         cluster.replace(SERVER)
-        assert cluster.versions() == {"6"}
+        assert cluster.versions() == {"7"}
         for node in [cluster.standby, *cluster.members]:
             node.lines.remove("cluster-version-hold yes")
         for node in cluster.standby, cluster.members[0]:
             cluster.tool("config", "set", "cluster-version-hold", "no", node=node)
-        wait(lambda: cluster.versions() == {"7"}, "the cluster version has risen")
+        wait(lambda: cluster.versions() == {"8"}, "the cluster version has risen")
         for _ in range(3):
             cluster.crash()
         cluster.check_data()
@@ -171,8 +171,7 @@ def test_upgrade_back_and_again(site):
     node = cluster.members[0]
     node.stop()
     node.server = OLD_SERVER
-    # It does not get as far as the version, because the map has a tenant group.
-    assert "the data directory cannot be used" in node.refusal()
+    assert "the cluster uses version 8" in node.refusal()
     node.server = SERVER
     cluster.production.ready(node.start())
     assert cluster.call("GET mark", node) == b"new"

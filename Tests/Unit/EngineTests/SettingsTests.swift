@@ -118,8 +118,7 @@ import Testing
         #expect(cluster.run(until: { cluster.isServing() }))
         let client = try cluster.open(1)
         for rule in [
-            "+ft.explain", "-ft.explaincli", "(+ft.tagvals)", "+skein.etcd|snapshot", "+skein.load",
-            "+skein.pipeline|strict",
+            "+skein.pipeline", "-skein.pipeline", "(+skein.pipeline)", "+skein.pipeline|strict",
         ] {
             let reply = cluster.ask(command("ACL", "SETUSER", "u", rule), client)
             #expect(reply.contains("needs cluster version 7"), "\(rule)")

@@ -53,8 +53,7 @@ import Testing
         #expect(decoded == report)
         for count in bytes.indices {
             let truncated = try? ArchiveProgress(decoding: bytes.span.extracting(0..<count))
-            // Version 0.1 sends neither the flags nor the notice.
-            #expect(truncated == (count == bytes.count - 2 ? report : nil))
+            #expect(truncated == nil)
         }
     }
 }

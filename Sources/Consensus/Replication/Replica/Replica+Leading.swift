@@ -99,12 +99,10 @@ extension Replica {
     ///
     /// - Parameter refusal: why commands that add data must not do so now.
     public mutating func receive(
-        news: Span<UInt8>, from origin: Origin, clusterVersion: UInt32,
-        refusing refusal: GrowthRefusal?, now: Instant
+        news: Span<UInt8>, from origin: Origin, refusing refusal: GrowthRefusal?, now: Instant
     ) throws(DecodeError) {
         invariant(isLeader, "a follower is told who waits")
         if waiters.term != core.term { waiters = Waiters(term: core.term) }
-        waiters.makesOffers = clusterVersion >= WaiterUpdate.offersSince
         try waiters.receive(
             news: news, from: origin, refusing: refusal, now: now, core, &state, &delivery)
     }

@@ -20,7 +20,7 @@ internal import Store
 ///
 /// `user` follows if 128 is added to the database: see `Flags.user`. No effect of apply depends on it.
 /// `import` follows if 64 is added: the command is executed only while that import lasts (`ImportFence`).
-/// `client` follows if 32 is added, from cluster version 7 on: twice `Flags.trackingClient`, plus 1 for `Flags.readOnlyScripts`.
+/// `client` follows if 32 is added: twice `Flags.trackingClient`, plus 1 for `Flags.readOnlyScripts`.
 ///
 /// `slots` is 0, or the end of the group's slots as the client's node knows them (the last one plus one), for a command
 /// that concerns all keys of the group. If they are others by now, the command is not executed.
@@ -192,8 +192,6 @@ public struct LoggedCommand: ~Escapable {
         /// For a command that runs scripts, the id of its client if that tracks keys with NOLOOP; otherwise 0.
         var trackingClient: UInt32 { client >> 1 }
         fileprivate var client: UInt32 { UInt32(rawValue >> 96) }
-        /// The cluster version that introduced `trackingClient` and `readOnlyScripts`.
-        public static let clientSince: UInt32 = 7
         /// The command's scripts may run but not write, because the cluster is a standby or is importing data.
         public static let readOnlyScripts = Flags(rawValue: 1 << 96)
         public static let resp3 = Flags(rawValue: 1)

@@ -87,9 +87,6 @@ extension ReplicatedState {
                 let version = reader.remaining > 0 ? try reader.read(UInt32.self) : 0
                 context.keyspace.notifyParts(
                     .restored(unixMilliseconds: date, clusterVersion: version))
-            case .guardedEffects, .session, .commit, .abort:
-                failure =
-                    "entry \(index) of \(group) has kind \(kind), which this program does not know"
             }
         } catch {
             failure = "entry \(index) of \(group) cannot be read: \(error)"

@@ -24,9 +24,6 @@ public enum WaiterUpdate: UInt8 {
     /// Like `ends`, but the client has lost its permission. It gets only what an entry has been proposed for already.
     case isRevoked = 4
 
-    /// The first cluster version in which leaders make offers, and understand `isRevoked`.
-    public static let offersSince: UInt32 = 7
-
     public static func encodeBeginning(
         of number: UInt64, waited: Interval, _ command: Span<UInt8>, into bytes: inout ByteBuffer
     ) {

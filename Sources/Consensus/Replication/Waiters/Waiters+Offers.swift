@@ -48,7 +48,7 @@ extension Waiters {
     mutating func reserve(
         _ id: WaiterID, from queue: UInt64, in index: LogIndex, hasResponded: Bool, now: Instant
     ) -> Bool {
-        guard makesOffers, let waiter = waiters[id], waiter.takesElement, waiter.named != index
+        guard let waiter = waiters[id], waiter.takesElement, waiter.named != index
         else { return false }
         let needsOffer = !hasResponded && !waiter.isLocal
         guard needsOffer || waiter.queues.contains(where: offers.queues.contains) else {

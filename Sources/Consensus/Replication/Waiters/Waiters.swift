@@ -118,8 +118,6 @@ struct Waiters: ~Copyable {
     private var silent: [UInt16] = []
     var claims = ClaimSchedule()
     var offers = Offers()
-    /// False while the cluster's version allows nodes that do not understand offers.
-    var makesOffers = false
     private let addressOnly = AddressOnly()
 
     init(term: Term = 0) { self.term = term }

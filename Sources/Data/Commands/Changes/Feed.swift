@@ -14,7 +14,7 @@
 ///     DIGEST cursor             -> [next cursor, sum of the keys' digests]
 ///     DESCRIBE key              -> [value's digest, line of DEBUG OBJECT], or null
 ///     SLOTS                     -> for each slot with keys in database 0: slot, count
-///     COUNT first last ...      -> the number of keys in these ranges of slots. Since cluster version 7
+///     COUNT first last ...      -> the number of keys in these ranges of slots
 ///     HISTORY first last prefix position count
 ///                               -> null if `RetainedChanges` are incomplete, or [[revision, event, key, value] ...],
 ///                                  the position reached, the latest revision, milliseconds until a renewal is overdue],

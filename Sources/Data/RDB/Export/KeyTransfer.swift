@@ -15,9 +15,6 @@ public final class KeyTransfer {
         fileprivate var value: FrozenValue?
     }
 
-    /// The cluster version that introduced SKEIN.LOAD.
-    public static let imagesSince: UInt32 = 7
-
     /// A replayed group has no other reader, and opening a key's log closes its earlier one with the same id.
     private static let logID: UInt64 = 1
 

@@ -50,7 +50,7 @@ public enum Etcd: NodeFeature {
         CommandSpec(
             "skein.etcd|snapshot", arity: 7, [.readonly, .noscript, .noMulti],
             scope: .node(.feature(EtcdService.Command.snapshot.rawValue))
-        ).with([.ownNamespace, .newInVersion7]),
+        ).with(.ownNamespace),
         CommandSpec(
             "skein.etcd|list", arity: 2, [.readonly, .noscript, .noMulti],
             scope: .node(.feature(EtcdService.Command.list.rawValue))

@@ -66,9 +66,7 @@ extension EtcdService {
         if replicas.committedTenant(request.name.tenant, context) != nil { return context.id }
         let leader = replicas.leader(of: group, context)
         let others = replicas.servers(of: group, context).filter {
-            // Version 0.1 does not know the inquiry.
             $0 != context.id && context.reaches($0)
-                && context.cluster.hello(of: $0)?.version ?? 0 >= 7
         }
         return others.first { $0 == leader } ?? others.first
     }

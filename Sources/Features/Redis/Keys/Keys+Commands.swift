@@ -51,8 +51,7 @@ extension Keys {
             keys: .one(.at(1, [.rm, .access, .delete])), deleteIfSame),
         CommandSpec(
             "skein.load", arity: 7, [.write, .denyoom, .admin, .noscript, .noMulti], .keyspace,
-            keys: .two(.at(1, [.rw, .update]), .at(2, [.rw, .delete])),
-            since: KeyTransfer.imagesSince, load
+            keys: .two(.at(1, [.rw, .update]), .at(2, [.rw, .delete])), load
         ).with([.charged, .followerOnly]),
         CommandSpec(
             "skein.digest", arity: 3, [.readonly, .noscript, .noMulti], .keyspace, keys: .read,

@@ -63,7 +63,6 @@ public struct AggregateRequest {
     public init(_ arguments: ArraySlice<[UInt8]>) throws(SearchError) {
         var words = ArgumentReader(arguments)
         selection = Selection(query: try words.string(for: "FT.AGGREGATE"))
-        selection.isTyped = true
         while let word = words.next() {
             if try selection.read(option: word.keyword, from: &words) { continue }
             try read(word, from: &words)

@@ -34,9 +34,7 @@ final class Cursor {
         (user, timeout, options) = (invocation.caller.name, request.timeout, request.cursor)
         (usedAt, reader) = (context.now.boot, invocation.seed)
         pipeline = try Pipeline(request, entry.definition, seed: invocation.seed)
-        retrieval = Retrieval(
-            pipeline.selection, pipeline.ranking, index: entry.id,
-            clusterVersion: context.cluster.clusterVersion)
+        retrieval = Retrieval(pipeline.selection, pipeline.ranking, index: entry.id)
         retrieval.isOrdered = pipeline.isStreaming
         requestBytes = invocation.arguments.reduce(request.expressionBytes) { $0 + $1.count + 100 }
     }

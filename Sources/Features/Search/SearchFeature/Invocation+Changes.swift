@@ -54,9 +54,7 @@ extension Invocation {
         }
         let definition = try IndexDefinition(Array(arguments[2...]))
         try authorize(definition, context)
-        if definition.filter != nil { try context.requireVersion7(for: "FILTER") }
         if definition.skipsInitialScan {
-            try context.requireVersion7(for: "SKIPINITIALSCAN")
             // It would run behind the transaction's later writes, and leave them out.
             if caller.isInTransaction {
                 throw SearchError("SKIPINITIALSCAN is not allowed inside a transaction")

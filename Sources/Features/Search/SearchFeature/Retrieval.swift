@@ -46,13 +46,9 @@ struct Retrieval {
     var needsRound = false
 
     /// - Parameter offset: where the page begins. It ends at the selection's count.
-    init(
-        _ selection: Selection, _ ranking: Plan.Ranking, index: UInt64, offset: Int = 0,
-        clusterVersion: UInt32
-    ) {
+    init(_ selection: Selection, _ ranking: Plan.Ranking, index: UInt64, offset: Int = 0) {
         self.index = index
         self.selection = selection
-        self.selection.usesVersion6Values = clusterVersion < 7
         self.ranking = ranking
         self.offset = offset
     }

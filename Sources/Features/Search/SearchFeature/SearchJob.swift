@@ -9,15 +9,11 @@ final class SearchJob: Job {
     private let request: SearchRequest
     private var retrieval: Retrieval
 
-    init(_ request: SearchRequest, _ entry: IndexCatalog.Entry, clusterVersion: UInt32)
-        throws(SearchError)
-    {
+    init(_ request: SearchRequest, _ entry: IndexCatalog.Entry) throws(SearchError) {
         self.entry = entry
         self.request = request
         let ranking = try Plan(request.selection, entry.definition).ranking
-        retrieval = Retrieval(
-            request.selection, ranking, index: entry.id, offset: request.offset,
-            clusterVersion: clusterVersion)
+        retrieval = Retrieval(request.selection, ranking, index: entry.id, offset: request.offset)
     }
 
     var timeout: Int64 { request.timeout }

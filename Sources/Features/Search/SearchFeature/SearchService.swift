@@ -124,10 +124,7 @@ struct Invocation {
         case .search:
             let entry = try index(named: arguments[1], in: catalog, context)
             let request = try SearchRequest(arguments[2...], entry.definition)
-            if !request.selection.highlights.isEmpty {
-                try context.requireVersion7(for: "HIGHLIGHT")
-            }
-            return try SearchJob(request, entry, clusterVersion: context.cluster.clusterVersion)
+            return try SearchJob(request, entry)
         case .explain, .explainAsLines:
             let definition = try index(named: arguments[1], in: catalog, context).definition
             let lines =
@@ -142,7 +139,6 @@ struct Invocation {
                     for line in lines { reply.bulk(line) }
                 })
         case .tagValues:
-            try context.requireVersion7(for: "FT.TAGVALS")
             return try TagValuesJob(
                 arguments[2], try index(named: arguments[1], in: catalog, context))
         case .aggregate:
@@ -166,14 +162,5 @@ struct Invocation {
         case .create, .alter, .drop, .addAlias, .updateAlias, .deleteAlias:
             return try change(of: catalog, context)
         }
-    }
-}
-
-extension NodeContext {
-    /// Throws while some member might not understand a feature.
-    func requireVersion7(for feature: String) throws(SearchError) {
-        guard cluster.clusterVersion < 7 else { return }
-        throw SearchError(
-            "\(feature) is not supported until the cluster has been upgraded to version 7")
     }
 }

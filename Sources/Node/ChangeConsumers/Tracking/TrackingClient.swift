@@ -152,9 +152,7 @@ public final class TrackingClient {
         prefixBytes = options.prefixes.heldBytes
         let id = UInt32(truncatingIfNeeded: clientID)
         writer = context.origin.writer(client: id)
-        scriptFlags =
-            context.cluster.clusterVersion >= LoggedCommand.Flags.clientSince
-            ? LoggedCommand.Flags(trackingClient: id) : []
+        scriptFlags = LoggedCommand.Flags(trackingClient: id)
     }
 
     /// Whether the keys of its next read are tracked.

@@ -50,9 +50,7 @@ extension Engine {
         let now = context.now.boot
         let archives = context.configuration.archive.isOn && hostsArchiver
         if watchdogs.archiver.expires(isHost: archives, now: now) {
-            let next =
-                context.cluster.clusterVersion >= Membership.archiverHostSince
-                ? nextHost : context.id
+            let next = nextHost
             context.log(.warning, "archiver-replaced next=\(context.name(of: next))")
             if next != context.id {
                 store(Array("\(next.raw)".utf8), as: Membership.archiverHostKey)

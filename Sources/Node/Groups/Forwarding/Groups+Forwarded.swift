@@ -337,7 +337,6 @@ extension Groups {
         }
         try replicas[group].receive(
             news: try reader.readBytes(reader.remaining), from: sender,
-            clusterVersion: context.cluster.clusterVersion,
             refusing: context.growthRefusal(in: group), now: context.now.boot)
     }
 

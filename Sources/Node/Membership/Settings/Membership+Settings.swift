@@ -23,8 +23,8 @@ extension Membership {
     public static let adoptedUsersKey = "standby-users"
     /// The name of the record that the cluster has begun an archive, and the cluster version that introduced it.
     public static let archiveBegunKey = "archive-begun", archiveBegunSince: UInt32 = 8
-    /// The name of the number of the node that should run the archiver, and the cluster version that introduced it.
-    public static let archiverHostKey = "archiver-host", archiverHostSince: UInt32 = 7
+    /// The name of the number of the node that should run the archiver.
+    public static let archiverHostKey = "archiver-host"
     /// Settings that are read from the map when they are needed.
     private static let unadoptedKeys = [
         StandbyRecord.key, adoptedUsersKey, archiverHostKey, ClusterSettings.usersDraftKey,

@@ -4,8 +4,6 @@ public import Bytes
 ///
 ///     url | error, each with its length first | three times | gaps | count | (group | index)..., all varints
 ///     | u8 flags | notice, with its length first
-///
-/// Version 0.1 neither sends nor reads the second line.
 public struct ArchiveProgress: Equatable, Sendable {
     private static let errorBytesMax = 400
 
@@ -67,7 +65,6 @@ public struct ArchiveProgress: Equatable, Sendable {
             let group: UInt32 = try reader.readNumber()
             positions[group] = try reader.readVarint()
         }
-        guard reader.remaining > 0 else { return }
         let flags = try reader.read(UInt8.self)
         (needsOtherHost, isStarting) = (flags & 1 != 0, flags & 2 != 0)
         notice = Self.printable(try reader.readLengthPrefixed().copied)

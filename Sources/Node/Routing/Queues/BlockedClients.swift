@@ -178,8 +178,7 @@ public struct BlockedClients: ~Copyable {
         return true
     }
 
-    /// Keeps the leader from giving one last element to a client whose wait is ending. The cluster's version must be at least
-    /// `WaiterUpdate.offersSince`.
+    /// Keeps the leader from giving one last element to a client whose wait is ending.
     public mutating func revoke(_ number: UInt64) {
         guard let client = clients[number], !client.isRevoked else { return }
         invariant(client.end != nil, "a wait is revoked before it ends")

@@ -126,7 +126,7 @@ extension Clients {
             router.routes[group].blocked.abandon(number)
             let item = client.item(queuedAt: context.now.boot)
             refuse(item, of: group, BlockedClients.End.deniedError, &context)
-        } else if context.cluster.clusterVersion >= WaiterUpdate.offersSince {
+        } else {
             router.routes[group].blocked.revoke(number)
         }
     }

@@ -113,7 +113,6 @@ extension Dispatcher {
         // As on a replica of Redis, a script fails only when it tries to write.
         let admitsScripts =
             context.configuration.acceptsOnlyImporter && session.migration.importID == nil
-            && context.cluster.clusterVersion >= LoggedCommand.Flags.clientSince
         session.migration.hasReadOnlyScripts = admitsScripts
         let changesKeys = specs.contains { $0.changesKeys && !(admitsScripts && $0.runsScript) }
         let error: StaticString

@@ -89,9 +89,6 @@ extension Dispatcher {
 }
 
 extension Clients {
-    /// The cluster version that introduced `PeerFrameKind.commandCosts`.
-    private static let costsSince: UInt32 = 7
-
     /// Whether a session has used up its slice in the turn that has just ended.
     public var hasYieldedSession: Bool { dispatcher.lastYield == dispatcher.turn - 1 }
 
@@ -103,9 +100,8 @@ extension Clients {
     }
 
     /// Tells all peers what `noteCost` has learned.
-    mutating func sendCosts(_ peers: inout Peers, _ context: borrowing NodeContext) {
+    mutating func sendCosts(_ peers: inout Peers) {
         let news = exchange(&dispatcher.costs.news, with: [])
-        guard context.cluster.clusterVersion >= Self.costsSince else { return }
         for peer in peers.all {
             peers.send(.commandCosts, to: peer.id) { bytes in
                 for (key, time) in news {

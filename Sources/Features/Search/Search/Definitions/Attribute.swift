@@ -93,8 +93,7 @@ public struct Attribute {
     public var isStemmed: Bool { if case .text(_, true) = kind { true } else { false } }
 
     /// Whether sorting compares its values as they are. As in Redis, only the SORTABLE fields of hashes are put in lower case.
-    var sortsVerbatim: Bool { sortsVerbatimInVersion6 || !isSortable || path != nil }
-    var sortsVerbatimInVersion6: Bool { keepsCase || isCaseSensitive }
+    var sortsVerbatim: Bool { keepsCase || isCaseSensitive || !isSortable || path != nil }
 }
 
 extension JSONPath {

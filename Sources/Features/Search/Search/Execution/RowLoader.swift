@@ -17,7 +17,7 @@ struct RowLoader {
     /// - Parameter limit: the most bytes of all values together.
     init(plan: Plan, limit: Int, mayAwaitValues: Bool) {
         self.plan = plan
-        reader = FieldReader(limit: limit, spellsBooleans: plan.selection.usesVersion6Values)
+        reader = FieldReader(limit: limit)
         self.mayAwaitValues = mayAwaitValues
     }
 
@@ -26,11 +26,6 @@ struct RowLoader {
         guard case .stored(let field) = plan.sortSource, let attribute = field.attribute?.schema
         else { return false }
         return attribute.kind != .numeric && (!attribute.isSortable || attribute.kind == .geo)
-    }
-
-    private func sortsVerbatim(_ attribute: Attribute) -> Bool {
-        plan.selection.usesVersion6Values
-            ? attribute.sortsVerbatimInVersion6 : attribute.sortsVerbatim
     }
 
     /// The value that `SORTBY` compares.
@@ -50,9 +45,7 @@ struct RowLoader {
             try work.charge(60)
             let text = segment.terms[Int(key)].extracting(droppingFirst: TermSpace.headerBytes)
                 .copied
-            // Skein 0.1 also puts the keys of JSON documents in lower case.
-            let isFolded = attribute.sortsVerbatim && !sortsVerbatim(attribute)
-            return .text(isFolded ? Tokenizer.lowercased(text) : text)
+            return .text(text)
         }
         var value = Value.missing
         try withValue(of: segment.key(of: document), in: keyspace, &work) {
@@ -61,7 +54,7 @@ struct RowLoader {
         }
         guard case .text(let text) = value else { return value.isNull ? .missing : value }
         var key = ByteBuffer()
-        Analyzer.appendSortKey(of: text.span, isVerbatim: sortsVerbatim(attribute), to: &key)
+        Analyzer.appendSortKey(of: text.span, isVerbatim: attribute.sortsVerbatim, to: &key)
         return .text(key.copyBytes())
     }
 
@@ -96,16 +89,6 @@ struct RowLoader {
         return content
     }
 
-    /// Converts a value to what Skein 0.1 loads. That release cannot decode `Value.null` or `Value.matches`.
-    private func version6Value(of value: Value) -> Value {
-        switch value {
-        case .matches(_, let json): .text(json)
-        case .numeral(_, let written) where !plan.selection.isTyped: .text(written)
-        case .null: .missing
-        default: value
-        }
-    }
-
     /// Calls `body` unless the value must be awaited.
     private mutating func withValue(
         of key: Span<UInt8>, in keyspace: borrowing Keyspace, _ work: inout Work,
@@ -130,20 +113,16 @@ struct RowLoader {
         _ work: inout Work
     ) throws(SearchError) {
         let selection = plan.selection
-        let isVersion6 = selection.usesVersion6Values
-        // Skein 0.1 aggregates single values in every dialect.
-        let withMatches =
-            selection.dialect >= 3 && plan.definition.isJSON && !(isVersion6 && selection.isTyped)
+        let withMatches = selection.dialect >= 3 && plan.definition.isJSON
         for (at, source) in plan.sources.enumerated() {
             guard case .stored(let field) = source else { continue }
             // Redis reads a SORTABLE field from its index unless it is told to load it, and in dialect 3 even then.
             let isSortable =
-                !isVersion6 && field.attribute?.schema.isSortable == true
+                field.attribute?.schema.isSortable == true
                 && (withMatches || selection.implicitLoads.contains(at))
-            let value = try reader.read(
+            content.values[at] = try reader.read(
                 field, of: handle, in: keyspace, as: isSortable ? .sortable : .plain,
                 withMatches: withMatches, &work)
-            content.values[at] = isVersion6 ? version6Value(of: value) : value
         }
         guard selection.loadsAll else { return }
         if plan.definition.isJSON {

@@ -34,11 +34,6 @@ public struct Selection {
     /// The positions in `loads` that a step or `SORTBY` has caused, and not `LOAD` or `RETURN`.
     public var implicitLoads: Set<Int> = []
     public var highlights: [Highlight] = []
-    /// Whether this is for an aggregation. It matters only if `usesVersion6Values`.
-    public var isTyped = false
-    /// Whether values are loaded and sorted as in Skein 0.1, which ignores `implicitLoads` and `highlights`. This is set below
-    /// cluster version 7, because the rows of groups that followed different rules could not be merged or grouped.
-    public var usesVersion6Values = false
     /// The statistics of the entire index, if the plan `needsStatistics`.
     public var statistics = Statistics()
 
@@ -97,8 +92,9 @@ public struct Selection {
         ] {
             bytes.append(strings: list)
         }
+        // The last flag is unused.
         for flag in [
-            isVerbatim, keepsStopwords, isInOrder, wantsScores, isDescending, loadsAll, isTyped,
+            isVerbatim, keepsStopwords, isInOrder, wantsScores, isDescending, loadsAll, false,
         ] { bytes.append(flag: flag) }
         for number in [dialect, slop, count] {
             bytes.append(varint: number.map { UInt64($0) + 1 } ?? 0)
@@ -107,7 +103,6 @@ public struct Selection {
             bytes.append(string: Array(name.utf8))
         }
         statistics.encode(into: &bytes)
-        guard !usesVersion6Values else { return bytes.copyBytes() }
         for number in [implicitLoads.count] + implicitLoads.sorted() + [highlights.count] {
             bytes.append(integer: number)
         }
@@ -131,15 +126,13 @@ public struct Selection {
         wantsScores = try reader.readFlag()
         isDescending = try reader.readFlag()
         loadsAll = try reader.readFlag()
-        isTyped = try reader.readFlag()
+        _ = try reader.readFlag()
         dialect = try Self.readOptional(&reader) ?? 1
         slop = try Self.readOptional(&reader)
         count = try Self.readOptional(&reader)
         language = Language(rawValue: try reader.readLengthPrefixed().text)
         scorer = Scorer(rawValue: try reader.readLengthPrefixed().text) ?? .bm25Standard
         statistics = try Statistics(from: &reader)
-        usesVersion6Values = reader.remaining == 0
-        guard !usesVersion6Values else { return }
         for _ in 0..<(try reader.readCount()) { implicitLoads.insert(try reader.readInteger()) }
         for _ in 0..<(try reader.readCount()) {
             highlights.append(try Highlight(decoding: try reader.readStrings()))

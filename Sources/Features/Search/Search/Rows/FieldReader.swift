@@ -37,13 +37,8 @@ struct FieldReader {
     let limit: Int
     /// The bytes that were read or requested so far.
     private(set) var bytes = 0
-    /// Whether a JSON boolean is a word in every form, as in Skein 0.1.
-    private let spellsBooleans: Bool
 
-    init(limit: Int, spellsBooleans: Bool = false) {
-        self.limit = limit
-        self.spellsBooleans = spellsBooleans
-    }
+    init(limit: Int) { self.limit = limit }
 
     mutating func count(_ added: Int, _ work: inout Work) throws(SearchError) {
         bytes += added
@@ -101,7 +96,7 @@ struct FieldReader {
     {
         switch node.kind {
         case .null: return .null
-        case .boolean where !isSortable && !spellsBooleans: return Value(node.boolean)
+        case .boolean where !isSortable: return Value(node.boolean)
         case .string:
             try count(node.string.count, &work)
             return .text(node.string.copied)
