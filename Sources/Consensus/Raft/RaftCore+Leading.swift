@@ -44,6 +44,7 @@ extension RaftCore {
         progress.removeAll(keepingCapacity: true)
         for peer in peers { progress.append(newProgress(of: peer)) }
         change = nil
+        isCommitPaused = false
         uncommittedBytes = log.recordBytes(from: commit + 1)
         // The first entry of the term, which commits what earlier terms left (paper, section 8). It
         // is never refused for lack of space.
@@ -81,7 +82,7 @@ extension RaftCore {
     /// Commits what a quorum has on disk, if it belongs to this term (R4).
     mutating func advanceCommit(effects: inout RaftEffects) {
         let stored = agreed(own: durability.index, least: 0) { progress[$0].match }
-        let reached = min(stored, commitLimit)
+        let reached = min(stored, isCommitPaused ? commit : commitLimit)
         guard reached > commit, reached >= termStartIndex else { return }
         invariant(log.term(at: reached) == term, "an entry behind the term's start of another term")
         commit = reached
@@ -95,6 +96,13 @@ extension RaftCore {
         guard role == .leader else { return }
         commitLimit = index
         advanceCommit(effects: &effects)
+    }
+
+    /// Like `limitCommit` at the current commit index, and independent of it. New entries stay in flight, where
+    /// `uncommittedBytesMax` and their origins' queues bound them.
+    public mutating func pauseCommit(_ isPaused: Bool, effects: inout RaftEffects) {
+        isCommitPaused = isPaused
+        if role == .leader { advanceCommit(effects: &effects) }
     }
 
     // MARK: Replies

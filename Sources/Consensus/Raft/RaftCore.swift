@@ -168,6 +168,8 @@ public struct RaftCore: ~Copyable {
     var electedAt = Instant(nanoseconds: 0)
     /// See `limitCommit`.
     public internal(set) var commitLimit = LogIndex.max
+    /// See `pauseCommit`.
+    public internal(set) var isCommitPaused = false
     /// Bytes of the records after `commit`.
     var uncommittedBytes = 0
     var transfer: Transfer?

@@ -33,6 +33,8 @@ public enum ReplicationLimits {
     /// Committed entries that a replica may still have to apply while clients' reads are placed
     /// among writes. On a replica that lags more, reads wait for the writes before them instead.
     public static let placedReadLagMax: UInt64 = 256
+    /// How long a committed entry may wait for its leader's apply. Beyond it, the leader commits no more until it has applied that entry.
+    static let leaderApplyLagMax = Interval.milliseconds(50)
     /// Bytes of replies that are produced before they are delivered; the last reply may exceed it.
     /// The reads behind it are executed in the next turn.
     public static let replyBytesAtOnce = 8 << 20

@@ -37,6 +37,7 @@ extension Groups {
             &applyAllowance, as: context.origin, budget: context.replyBudget(in: group),
             readBytesMax: context.limits.applyReadBytes,
             turnsPerRead: max(1, EngineLimits.applyTurnsPerRead / replicas.ids.count))
+        replicas[group].paceCommits(now: context.now.boot)
         if hasApplied {
             applyTimer.noteApplied(
                 bytes: replicas[group].applier.loggedBytes - logged,
@@ -144,9 +145,9 @@ extension Groups {
             snapshots.throttleBacklogs(of: group, &replicas, peers, context)
         } else {
             replicas[group].follow()
-            snapshots.watchBacklog(of: group, replicas)
             if replicas[group].isWitness { handOverAsWitness(group, &context) }
         }
+        snapshots.watchBacklog(of: group, replicas, now: context.now.boot)
         if replicas[group].isRunningScript || !busyNotices.isEmpty {
             tellWhetherBusy(group, &peers, &context)
         }

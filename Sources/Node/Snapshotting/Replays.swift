@@ -88,6 +88,7 @@ public struct Replays {
             guard
                 replay.isLong || unloaded + unapplied > context.limits.longLoadBytes
                     || slowTime - replay.slowTimeBefore > Self.longTime
+                    || !replay.isAtStart && replicas[group].isFarBehind(now: context.now.boot)
             else { continue }
             (replays[at].isLong, isActive) = (true, true)
             if replay.isAtStart { delaysStart = true }
@@ -119,11 +120,15 @@ extension Snapshotter {
         context.isStarting = replays.mayDelayStart
     }
 
-    /// Begins a replay if a follower has more committed entries to apply than a leadership transfer may wait for.
-    public mutating func watchBacklog(of group: GroupID, _ replicas: borrowing LocalReplicas) {
+    /// Begins a replay if a follower has more committed entries to apply than a leadership transfer may wait for, or if any
+    /// replica is far behind in time.
+    public mutating func watchBacklog(
+        of group: GroupID, _ replicas: borrowing LocalReplicas, now: Instant
+    ) {
+        let entries = replicas[group].core.commit - replicas[group].state.applied
         guard
-            replicas[group].core.commit - replicas[group].state.applied
-                > EngineLimits.transferLagMax,
+            entries > EngineLimits.transferLagMax && !replicas[group].isLeader
+                || entries > 0 && replicas[group].isFarBehind(now: now),
             replicas[group].hasState
         else { return }
         replays.begin(group, isAtStart: false, slowTime: replicas[group].applier.slowTime)
@@ -132,5 +137,13 @@ extension Snapshotter {
     /// Whether a group would stand still for long if this node became its leader.
     public var isUnfitToLead: Bool {
         isLoading || replays.delaysVoter || taking?.pausesLong == true
+    }
+}
+
+extension Replica {
+    /// Whether committed entries wait so long for this replica that reads come close to their timeout. Followers say so first, so
+    /// that a leader does not hand over to one that is just as slow.
+    fileprivate func isFarBehind(now: Instant) -> Bool {
+        applier.lag.time(now: now) > .seconds(isLeader ? 2 : 1)
     }
 }

@@ -14,6 +14,7 @@ extension Scenario {
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
         + documentScenarios + searchScenarios + streamScenarios
+        + backlogScenarios
         + importScenarios + applyScenarios + readerScenarios + mergeScenarios
         + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios

@@ -138,7 +138,8 @@ extension Simulation {
         }
         trace.record(.turn, at: now, who: number, UInt64(process.inbox.count), text: "begins")
         process.beginTurn(now: node.clock.reading(at: now))
-        process.turnEndsAt = now + node.random.interval(options.turn)
+        let duration = node.random.interval(options.turn)
+        process.turnEndsAt = now + Interval(nanoseconds: duration.nanoseconds * node.loopSlowness)
         queue.schedule(.turnEnds(node: number, life: life), at: process.turnEndsAt)
     }
 

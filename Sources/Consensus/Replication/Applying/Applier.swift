@@ -15,6 +15,7 @@ public struct Applier: ~Copyable {
     public internal(set) var loggedBytes = 0
     /// How much longer than plain commands those entries took to apply. A start would spend that time again.
     public var slowTime = Interval(nanoseconds: 0)
+    public internal(set) var lag = ApplyLag()
     /// A follower's backpressure: nothing is applied until the image in progress has advanced.
     public var awaitsImage = false
     /// More entries are committed than one turn may apply.

@@ -62,6 +62,8 @@ final class SimulatedNode {
     var diskStalledUntil = Moment.zero
     /// Until then the snapshot thread does nothing, while the log goes on.
     var snapshotsStalledUntil = Moment.zero
+    /// The durations of its turns are multiplied by this, as under a CPU quota.
+    var loopSlowness: Int64 = 1
     /// Disk latencies are multiplied by this.
     var diskSlowness: Int64 = 1
     /// Until then the disk has no space for a new segment and, if it copies on write, for any write.
