@@ -12,6 +12,12 @@ public enum WALLimits {
         return min(max(eighth, 1 << 20), segmentBytes)
     }
 
+    /// The segment size for a log that should stay below `bytes`, on a disk that has `diskBytes` for the node. Four segments are
+    /// allocated beyond what the log holds, so each takes at most a 128th of the disk.
+    public static func segmentBytes(forLogOf bytes: Int, diskBytes: Int) -> Int {
+        min(segmentBytes(forLogOf: bytes), max(1, (diskBytes / 128) >> 20) << 20)
+    }
+
     /// The smallest segment size, enforced by an invariant; tests use small segments.
     public static let segmentBytesMin = 4096
     /// The largest batch of one turn. The engine's back-pressure keeps batches far smaller; beyond

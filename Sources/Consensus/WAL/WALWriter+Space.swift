@@ -16,6 +16,9 @@ extension WALWriter {
     /// `heldBytes` to compare with a size limit.
     public var liveBytes: Int { segments.bytes }
 
+    /// The size of this run's new segments.
+    public var segmentBytes: Int { run.segmentBytes }
+
     /// The number of segments that `liveBytes` counts.
     public var liveSegmentCount: Int { segments.all.count }
 

@@ -90,7 +90,7 @@ public final class NodeHost {
         facts = ProcessFacts(configurationFile: file)
         configurationFile = file
         turn = TurnTimers(loop)
-        let segmentBytes = WALLimits.segmentBytes(forLogOf: configuration.walMaxSize)
+        let segmentBytes = self.engine.walSegmentBytes
         directory = places.directory
         bind = places.bind
         credentials = places.credentials
@@ -106,7 +106,8 @@ public final class NodeHost {
         reserve = DiskReserve(
             places.directory,
             bytes: min(
-                ServerLimits.reserveSegments * segmentBytes,
+                ServerLimits.reserveSegments
+                    * WALLimits.segmentBytes(forLogOf: configuration.walMaxSize),
                 (places.directory.totalBytes ?? .max) / ServerLimits.reserveShare))
         clients = try ClientListener(self, places.clientListeners)
         cluster = ClusterListener(self, places.clusterListeners)

@@ -216,7 +216,10 @@ extension NodeHost {
     ) throws(NodeStartError) -> RecoveredLog {
         var parameters = WALParameters(saltSeed: salt)
         parameters.tailBytesMax = configuration.raftLogCache
-        parameters.segmentBytes = WALLimits.segmentBytes(forLogOf: configuration.walMaxSize)
+        let ownBytes = HistoryThread.bytes(in: directory.path).all
+        parameters.segmentBytes = WALLimits.segmentBytes(
+            forLogOf: configuration.walMaxSize,
+            diskBytes: directory.totalBytes == nil ? .max : ownBytes + (directory.freeBytes ?? 0))
         do throws(LogStartError) {
             let recovered: RecoveredLog
             do throws(LogStartError) {

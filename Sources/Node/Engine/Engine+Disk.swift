@@ -37,9 +37,17 @@ extension Engine {
         membership.sendHelloAgain(&peers, context)
     }
 
-    /// Announces `Hello.diskBytes` when it has changed.
+    /// The size of the WAL's new segment files.
+    public var walSegmentBytes: Int { groups.wal.segmentBytes }
+
+    /// Fits the WAL's limit to the disk, and announces `Hello.diskBytes` when it has changed.
     mutating func noteDiskSize(_ facts: HostFacts) {
         let estimate = facts.diskShare(peerCount: context.cluster.peers.count)
+        if facts.diskTotalBytes > 0 {
+            // The WAL can reach three times its limit during a snapshot. A witness needs no space for snapshots.
+            let share = estimate / (context.configuration.witness ? 2 : 8)
+            context.capacity.walBytesMax = max(share, 8 * walSegmentBytes)
+        }
         // The directory's size is 0 until it has been measured.
         guard !context.configuration.witness, facts.diskTotalBytes > 0, facts.diskUsedBytes > 0,
             context.capacity.announcedDisk.update(estimate: estimate, now: context.now.boot)

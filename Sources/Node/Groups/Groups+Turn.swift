@@ -252,8 +252,10 @@ extension Groups {
             replicas[group].write(operation.io, to: &wal, scratch: &scratch)
         }
         if let ticket { wal.add(ticket, of: group) }
-        if snapshots.pacesAllWrites, replicas[group].isLeader {
-            snapshots.noteProposed(bytes: wal.appendedBytes - appendedBefore)
+        if wal.appendedBytes > appendedBefore {
+            snapshots.noteAppended(
+                bytes: wal.appendedBytes - appendedBefore, asLeader: replicas[group].isLeader,
+                &context)
         }
         for at in replicas[group].effects.messages.indices {
             send(replicas[group].effects.messages[at], of: group, &peers)
@@ -340,6 +342,13 @@ extension Groups {
         reclaim(&context)
         snapshots.proceedSnapshots(&replicas, &wal, &peers, &context)
         snapshots.limitImages(&replicas, &peers, &context)
+        for group in replicas.active {
+            guard let ticket = replicas[group].delayedTicket,
+                !snapshots.delaysAcknowledgements(of: group, replicas, context)
+            else { continue }
+            replicas[group].durable(upTo: ticket, context.moment)
+            context.hasMoreWork = true
+        }
         if context.liveness.isLoading != snapshots.isUnfitToLead {
             context.liveness.isLoading = snapshots.isUnfitToLead
         }

@@ -121,7 +121,11 @@ public struct Groups: ~Copyable {
         let moment = context.moment
         for (group, ticket) in wal.written(upTo: written, synced: synced)
         where replicas.contains(group) {
-            replicas[group].durable(upTo: ticket, moment)
+            if snapshots.delaysAcknowledgements(of: group, replicas, context) {
+                replicas[group].delayedTicket = ticket
+            } else {
+                replicas[group].durable(upTo: ticket, moment)
+            }
         }
         removeObsoleteFiles()
     }
@@ -183,7 +187,7 @@ public struct Groups: ~Copyable {
         if awaitsMemory(context) {
             backpressure.holdKeys(sparing: context.cluster.tenantGroups.map(\.id))
         }
-        if snapshots.pacesAllWrites { backpressure.bytesPerTurn = EngineLimits.batchBytesMax }
+        backpressure.bytesPerTurn = snapshots.writeBytesPerTurn(context)
         return backpressure
     }
 

@@ -231,9 +231,11 @@ public struct NodeContext: ~Copyable {
         return configuration.storage.maxBytes > 0 ? hot + configuration.storage.maxBytes : 0
     }
 
-    /// `wal-max-size`, or the size of the cold data if that is more. Snapshots are written whole, so the log must grow
-    /// with the data to keep the write amplification constant.
-    public var walBytesMax: Int { max(configuration.walMaxSize, tier?.storedBytes ?? 0) }
+    /// `wal-max-size` as far as the disk allows, or the size of the cold data if that is more. Snapshots are written whole, so
+    /// the log must grow with the data to keep the write amplification constant.
+    public var walBytesMax: Int {
+        max(min(configuration.walMaxSize, capacity.walBytesMax), tier?.storedBytes ?? 0)
+    }
 
     /// Nil if no key may be evicted.
     public var evictionPolicy: EvictionPolicy? {

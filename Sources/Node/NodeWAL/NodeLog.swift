@@ -222,6 +222,7 @@ public struct NodeLog: ~Copyable {
     // MARK: Space
 
     public var liveBytes: Int { writer.liveBytes }
+    public var segmentBytes: Int { writer.segmentBytes }
 
     /// Updates `oldestHolder` by scanning all groups, unless no batch was sealed since the last call.
     public mutating func findOldestHolder() {

@@ -8,7 +8,7 @@ struct DiskForecast {
         case urgent
         /// There is space only if writes slow down: see `SnapshotPace`.
         case critical
-        /// Not even that is enough. Files that are kept for backups must go.
+        /// Not even that is enough. What is kept for backups and for followers must go, and this node slows other leaders down.
         case exhausted
     }
 

@@ -43,6 +43,8 @@ public struct GroupSnapshots {
     public internal(set) var marked: (id: SnapshotID, fileBytes: Int?)?
     /// After a failure, no attempt is made before this moment.
     public internal(set) var retryAt = Instant(nanoseconds: .min)
+    /// The size of the keys at that failure. Once half of them are gone, the next attempt need not wait.
+    var failedBytes = 0
     /// When this replica last asked the leader for its permit; nil if it has not asked.
     var askedAt: Instant?
     /// When the leader granted or last renewed this replica's permit; nil if it has none.
@@ -115,6 +117,12 @@ public struct GroupSnapshots {
     }
 
     public func holds(_ id: SnapshotID) -> Bool { durable.contains { $0.id == id } }
+    /// The disk space that transfers take beside the newest snapshot: an incoming file, and older ones that are being sent.
+    var transferBytes: Int {
+        durable.dropFirst().reduce(receiving?.fileBytes ?? 0) {
+            $0 + (isSending($1.id) ? $1.fileBytes : 0)
+        }
+    }
     func isSending(_ id: SnapshotID) -> Bool { sending.contains { $0.id == id } }
 
     func checkInvariants(of group: GroupID) {

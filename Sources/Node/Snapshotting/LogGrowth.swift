@@ -28,8 +28,10 @@ struct LogGrowth {
         return bytes > baseBytes / 3 ? bytes : 0
     }
 
-    /// Whether the disk has space for two snapshots of each group while a third is being written.
-    var fitsOlderSnapshots: Bool { usableBytes.map { $0 >= 3 * snapshotBytes } ?? true }
+    /// Whether the disk has space for two snapshots of each group and their log while a third is being written.
+    var fitsOlderSnapshots: Bool {
+        usableBytes.map { $0 >= 3 * snapshotBytes + 2 * baseBytes } ?? true
+    }
 
     /// How much log this node can catch up on: that must fit beside its own log, and leave space for its next snapshot.
     var backlogBytesMax: Int {

@@ -34,7 +34,7 @@ extension Snapshotter {
             && wal.oldestHolder == group
             && replicas[group].state.applied == newest.index
         // The log is also truncated to the newest snapshot when the disk is nearly full.
-        let isTight = context.capacity.onDisk != .ample
+        let isTight = isDiskTight(context)
         // The older snapshot must not take the space that the next one needs.
         let host = context.diagnostics.host
         let isScarce =
@@ -90,6 +90,7 @@ extension Snapshotter {
         _ context: borrowing NodeContext
     ) -> Bool {
         let host = context.diagnostics.host
+        if sending.isLarge(context), diskPressure == .exhausted { return false }
         if sending.isLarge(context), host.diskTotalBytes > 0,
             host.diskFreeBytes < sending.fileBytes / 4 * 7
         {

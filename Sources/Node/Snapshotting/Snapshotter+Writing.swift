@@ -11,7 +11,6 @@ internal import Settings
 public import Snapshot
 internal import Store
 internal import Tiering
-internal import WAL
 
 /// Writes snapshots of this node's replicas.
 ///
@@ -110,9 +109,8 @@ extension Snapshotter {
                 checkDelegations(group, &replicas, wal, &peers, &context)
             }
             throttleTransfers(replicas, peers, context)
-            endExports(
-                now: context.now.boot,
-                isDiskTight: context.capacity.onDisk != .ample || diskPressure == .exhausted)
+            relieveDisk(&replicas, wal, &peers, &context)
+            endExports(now: context.now.boot, isDiskTight: isDiskTight(context))
         }
         writeSnapshot(&replicas, context)
     }
@@ -162,35 +160,9 @@ extension Snapshotter {
         if slowTime >= Self.slowTimeMax, !replays.delaysStart, let slowest { want(slowest) }
     }
 
-    private func forecastDisk(
-        _ replicas: borrowing LocalReplicas, _ wal: borrowing NodeLog,
-        _ context: borrowing NodeContext
-    ) -> DiskForecast.Pressure {
-        let host = context.diagnostics.host
-        guard host.diskTotalBytes > 0 else { return .none }
-        // New groups have no snapshot yet, and compress like the others.
-        var (fileBytes, rawBytes) = (1, 1)
-        for group in replicas.ids.data {
-            guard let newest = groups[group].durable.first else { continue }
-            (fileBytes, rawBytes) = (fileBytes + newest.fileBytes, rawBytes + newest.rawBytes)
-        }
-        var forecast = DiskForecast(compression: min(1, Double(fileBytes) / Double(rawBytes)))
-        for group in replicas.ids.data {
-            let bytes = replicas[group].liveBytes + replicas[group].state.context.keyspace.coldBytes
-            forecast.add(
-                fileBytes: groups[group].durable.first?.fileBytes ?? 0, dataBytes: bytes)
-        }
-        let usableBytes = LogGrowth.usableBytes(
-            of: host.diskShare(peerCount: context.cluster.peers.count))
-        return forecast.pressure(
-            availableBytes: usableBytes - wal.heldBytes - host.diskReserveBytes
-                - host.diskStoreBytes - exports.keptBytes)
-    }
-
     /// Whether the WAL is near `wal-max-size` or the disk is nearly full. Idle groups may then have to free space too.
     func isLogPressed(_ wal: borrowing NodeLog, _ context: borrowing NodeContext) -> Bool {
-        wal.heldBytes > context.walBytesMax / 4 * 3
-            || context.capacity.onDisk != .ample
+        wal.heldBytes > context.walBytesMax / 4 * 3 || isDiskTight(context)
     }
 
     /// Whether `proceedSnapshots` must look at the group even while the log has space.
@@ -230,6 +202,12 @@ extension Snapshotter {
         }) {
             return false
         }
+        // So much was deleted that the snapshot itself takes the missing space.
+        if isDiskTight(context), let file = groups[group].durable.first,
+            file.fileBytes > 2 * replicas[group].dataBytes + wal.segmentBytes
+        {
+            return true
+        }
         // A witness's snapshots cost nothing.
         let growth = replicas[group].isWitness ? 0 : growthBytes
         if replicas[group].applier.loggedBytes >= max(context.walBytesMax / 3, growth) {
@@ -241,13 +219,12 @@ extension Snapshotter {
         if waitsToCut(group, replicas) || truncationLimit(of: group, wal, context) < newest {
             return false
         }
-        if context.capacity.onDisk != .ample, wal.oldestHolder == group,
+        if isDiskTight(context), wal.oldestHolder == group,
             newest == 0 || wal.firstIndex(of: group) > newest
         {
             // The disk is nearly full, and the log cannot be truncated further without a new snapshot. One is worth
             // writing if it frees at least two segments.
-            let segment = WALLimits.segmentBytes(forLogOf: context.configuration.walMaxSize)
-            return wal.bytesHeld(by: group) >= 2 * segment
+            return wal.bytesHeld(by: group) >= 2 * wal.segmentBytes
         }
         let limit = context.walBytesMax / 4 * 3
         guard wal.oldestHolder == group, wal.heldBytes > limit else { return false }
@@ -275,6 +252,7 @@ extension Snapshotter {
             }
             if !groups[group].isWanted, isDue(group, replicas, wal, context) { want(group) }
             guard groups[group].isWanted, taking == nil else { continue }
+            retryIfShrunk(group, toBytes: replicas[group].liveBytes)
             wanted.append(
                 (group, unsaved[group] == nil ? bytesSinceSnapshot(of: group, wal) : .max))
         }
@@ -294,7 +272,8 @@ extension Snapshotter {
         guard taking == nil,
             context.now.boot >= groups[group].retryAt, context.map != nil,
             context.cluster.muteReason == nil,
-            replicas[group].hasState, !context.isShuttingDown, !unsaved.needLog(of: group)
+            replicas[group].hasState, !context.isShuttingDown, !unsaved.needLog(of: group),
+            !yieldsToIncoming(group)
         else { return }
         let newest = groups[group].newestIndex
         guard replicas[group].state.applied > newest else {
@@ -455,21 +434,10 @@ extension Snapshotter {
         }
     }
 
-    private func isPacing(_ context: borrowing NodeContext) -> Bool {
+    func isPacing(_ context: borrowing NodeContext) -> Bool {
         guard let taking else { return false }
         return taking.pace.holdsWrites && (!taking.isFinished || pacesAllWrites)
             && context.capacity.disk.condition != .stalled
-    }
-
-    /// Whether the writes of all groups must keep in step with the snapshot, because they would take its disk space.
-    public var pacesAllWrites: Bool { diskPressure >= .critical && taking != nil }
-
-    /// While `pacesAllWrites`, call it with the size of the entries that this node proposes. It cannot slow other leaders down.
-    public func noteProposed(bytes: Int) { taking?.pace.charge(walBytes: bytes) }
-
-    /// Whether the writes of all groups must wait for the snapshot now.
-    public func holdsAllWrites(_ context: borrowing NodeContext) -> Bool {
-        pacesAllWrites && isPacing(context)
     }
 
     /// Whether the group's writes must wait for its snapshot: see `SnapshotPace`. They also wait when the log has grown, since the

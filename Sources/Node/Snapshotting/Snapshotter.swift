@@ -20,6 +20,10 @@ public struct Snapshotter: ~Copyable {
     /// As of the last check.
     var growth = LogGrowth()
     var diskPressure = DiskForecast.Pressure.none
+    /// Whether the disk is exhausted by entries that are not applied yet, which no snapshot can replace.
+    var isBacklogFillingDisk = false
+    /// What the WAL has grown by since the last check.
+    var uncheckedBytes = 0
     /// `growth.bytes`, or 0 while the disk is short of space.
     public internal(set) var growthBytes = 0
     /// Commands for the host's snapshot thread, in order.
@@ -135,8 +139,12 @@ public struct Snapshotter: ~Copyable {
         guard now >= checkAt else { return false }
         checkAt = now + Self.checkInterval
         deferred.removeAll()
+        uncheckedBytes = 0
         return true
     }
+
+    /// Makes the next check due in the next turn.
+    mutating func advanceCheck(to time: Instant) { checkAt = min(checkAt, time) }
 
     mutating func deferSnapshot(of group: GroupID) { deferred.append(group) }
 
@@ -172,6 +180,13 @@ public struct Snapshotter: ~Copyable {
             groups[group].retryAt = Instant(nanoseconds: .min)
         }
         checkSoon()
+    }
+
+    /// Ends the pause after a group's failed snapshot if the next one would be much smaller.
+    mutating func retryIfShrunk(_ group: GroupID, toBytes bytes: Int) {
+        guard bytes < groups[group].failedBytes / 2 else { return }
+        groups[group].failedBytes = 0
+        groups[group].retryAt = Instant(nanoseconds: .min)
     }
 
     /// Whether it is time to ask the leader for the permit. The request is repeated every `interval`.
@@ -277,6 +292,7 @@ public struct Snapshotter: ~Copyable {
     mutating func takingFailed(retryAt: Instant) {
         guard let taking else { invariantFailed("no snapshot has failed") }
         groups[taking.group].retryAt = retryAt
+        groups[taking.group].failedBytes = taking.pace.dataBytes
         forgetMark(of: taking.group)
         self.taking = nil
         hasFailed = true

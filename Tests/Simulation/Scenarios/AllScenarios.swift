@@ -14,7 +14,7 @@ extension Scenario {
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
         + documentScenarios + searchScenarios + streamScenarios
-        + backlogScenarios
+        + smallDiskScenarios + backlogScenarios
         + importScenarios + applyScenarios + readerScenarios + mergeScenarios
         + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios

@@ -79,7 +79,10 @@ def outgrow_the_disk_with_the_log(site):
     node = site.node("n1", "wal-max-size 1gb")
     run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=600m", "tmpfs", node.dir)
     client, value = node.start().ready().client(), os.urandom(1 << 20)
-    wait(lambda: [client("SET", "a", value) for _ in range(10)] and "log-disk-low" in node.log(), "the disk is short of space", 60)
+    for _ in range(20):
+        client.ok("SET", "a", value)
+    run("dd", "if=/dev/zero", "bs=1M", "of=%s/other" % node.dir, code=1)
+    wait(lambda: [client("SET", "a", value) for _ in range(2)] and "log-disk-low" in node.log(), "the disk is short of space", 60)
     wait(lambda: info(node.port, "persistence")["disk_space"] == "ample", "the released log is reused")
     client.ok("SET", "a", 1)
 

@@ -49,10 +49,10 @@ def wait(condition, what, seconds=20):
         time.sleep(0.03)
 
 
-def run(*command, code=0, env=None, stdin=""):
+def run(*command, code=0, env=None, stdin="", seconds=600):
     """Returns the command's output, after checking its exit code."""
     done = subprocess.run([*map(str, command)], input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          errors="replace", timeout=600 * SLOWDOWN, env={**os.environ, **(env or {})})
+                          errors="replace", timeout=seconds * SLOWDOWN, env={**os.environ, **(env or {})})
     assert code is None or done.returncode == code, "%s ended with %d:\n%s" % (command, done.returncode, done.stdout)
     return done.stdout
 

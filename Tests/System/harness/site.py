@@ -90,11 +90,11 @@ class Site:
         """Starts `skein` in the background."""
         return Background(self, [TOOL, *map(str, arguments)])
 
-    def in_child(self, prefix, function, *arguments):
+    def in_child(self, prefix, function, *arguments, seconds=600):
         """Calls `function(site, *arguments)` in a new Python process, which the command `prefix` starts. Returns its output."""
         code = "import %s as sites, %s as test\nwith (site := sites.Site(%r)).cleanup: test.%s(site, *%r)" % (
             __name__, function.__module__, self.dir, function.__name__, arguments)
-        return run(*prefix, "env", "PYTHONPATH=" + ROOT, "SKEIN_SLOWDOWN=%s" % SLOWDOWN, sys.executable, "-B", "-c", code)
+        return run(*prefix, "env", "PYTHONPATH=" + ROOT, "SKEIN_SLOWDOWN=%s" % SLOWDOWN, sys.executable, "-B", "-c", code, seconds=seconds)
 
 
 @contextlib.contextmanager

@@ -87,6 +87,10 @@ import Testing
         #expect(WALLimits.segmentBytes(forLogOf: 32 << 20) == 4 << 20)
         #expect(WALLimits.segmentBytes(forLogOf: 10_000_001) == 10_000_001 / 8 / 512 * 512)
         #expect(WALLimits.segmentBytes(forLogOf: 0) == 1 << 20)
+        let onDisks = [0, 300 << 20, 2 << 30, .max].map {
+            WALLimits.segmentBytes(forLogOf: 1 << 30, diskBytes: $0) >> 20
+        }
+        #expect(onDisks == [1, 2, 16, 64])
     }
 
     @Test func `segments are released once, when the record that allows it is durable`() {

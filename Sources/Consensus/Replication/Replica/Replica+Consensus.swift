@@ -13,6 +13,7 @@ extension Replica {
     }
 
     public mutating func durable(upTo ticket: IOTicket, _ moment: Moment) {
+        delayedTicket = nil
         core.durable(
             upTo: ticket, now: moment.now, liveness: moment.liveness, effects: &effects)
         proposer.timeline.durable(upTo: core.durableIndex, now: moment.now)

@@ -39,6 +39,8 @@ public struct Replica: ~Copyable {
     public internal(set) var leaderChanges = 0
     /// The replica is arriving on this node or leaving it, so clients should not be sent here for it.
     public var isMoving = false
+    /// A completed write that the node has not passed to `durable` yet, as backpressure on the leader.
+    public var delayedTicket: IOTicket?
     /// Nil unless this is a read replica.
     public var readerPhase: ReaderPhase?
     /// The applied index at which the catalog was last checked for indexes.

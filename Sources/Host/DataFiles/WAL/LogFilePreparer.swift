@@ -252,7 +252,10 @@ final class LogFilePreparer: Sendable {
                     state.isHurried = false
                     return .prepare(wanted.segment, capacity: wanted.capacity)
                 }
-                if state.spares.count > sparesMax { return .remove(state.spares.removeFirst()) }
+                // Spare files must not keep the space that the reserve needs.
+                if state.spares.count > (state.reserveDueAt == nil ? sparesMax : 0) {
+                    return .remove(state.spares.removeFirst())
+                }
                 if let due = state.reserveDueAt, monotonicNanoseconds() >= due {
                     return .restoreReserve
                 }

@@ -99,7 +99,7 @@ final class HistoryThread: Sendable {
     }
 
     /// The disk space that the files directly in a directory take.
-    private static func bytes(in directory: String) -> (all: Int, snapshots: Int) {
+    static func bytes(in directory: String) -> (all: Int, snapshots: Int) {
         var bytes = (all: 0, snapshots: 0)
         for name in (try? DataDirectory.names(in: directory)) ?? [] {
             var status = stat()

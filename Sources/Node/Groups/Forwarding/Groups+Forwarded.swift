@@ -318,7 +318,8 @@ extension Groups {
         let fragment = try FragmentFrame(from: &reader)
         // A refused fragment needs no reply: the origin sees no progress and sends it again.
         guard replicas[group].leads(in: fragment.term), let sender = peers.origin(of: peer),
-            fragment.piece.count <= EngineLimits.fragmentBytesMax
+            fragment.piece.count <= EngineLimits.fragmentBytesMax,
+            !snapshots.holdsAllEntries(context)
         else { return }
         _ = replicas[group].addFragment(
             of: fragment.header.command, from: sender,

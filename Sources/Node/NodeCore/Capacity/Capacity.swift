@@ -33,6 +33,8 @@ public struct Capacity {
     /// The bytes of memory available to this process, as last announced to the peers.
     public var announcedBytes = 0
     public var announcedDisk = AnnouncedDiskSize()
+    /// What takes the place of `wal-max-size` if the disk is too small for that setting.
+    public var walBytesMax = Int.max
     public var disk = DiskWatch()
     /// See `Hello.isMemoryFull`.
     public var isAnnouncedFull = false
