@@ -76,7 +76,9 @@ def test_package(site, work):
     unit = output("cat", root + "/lib/systemd/system/skein-server.service")
     program, configuration = re.search(r"^ExecStart=(.*)", unit, re.M)[1].split()
     with open(work + "/skein.conf", "w") as copy:
-        copy.write(output(*AS_ROOT, "cat", root + configuration))
+        packaged = output(*AS_ROOT, "cat", root + configuration)
+        copy.write(packaged)
+    assert re.findall(r"^\w.*", packaged, re.M) == ["dir /var/lib/skein"], "all other directives follow the defaults"
     port = free_base_port(1)
     spawn(site.cleanup, root + program, work + "/skein.conf", "--port", str(port), "--dir", work + "/data",
           stdout=subprocess.DEVNULL)

@@ -23,10 +23,10 @@ import Testing
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// The directives in the manual: plain lines, and `#directive value` without a blank after `#`.
+    /// The directives in the manual: `#directive value`, without a blank after `#`.
     static func directives() throws -> [(name: String, line: String)] {
         try text("skein.conf").split(separator: "\n").compactMap { line in
-            let plain = line.first == "#" ? line.dropFirst() : line
+            let plain = line.dropFirst()
             guard let first = plain.first, first.isLetter else { return nil }
             return (String(plain.split(separator: " ")[0]), String(plain))
         }
@@ -45,11 +45,15 @@ import Testing
         }
     }
 
-    @Test func `the manual as a file is the defaults, without a warning`() throws {
+    @Test func `the manual's lines together are the defaults, without a warning`() throws {
         let configuration = try Configuration.parse(
-            file: try Self.text("skein.conf"), name: "skein.conf")
+            file: try Self.directives().map(\.line).joined(separator: "\n"), name: "skein.conf")
         #expect(configuration == Configuration())
         #expect(configuration.warnings.isEmpty)
+    }
+
+    @Test func `the manual sets nothing, so that its copies follow later defaults`() throws {
+        #expect(try Self.text("skein.conf").split(separator: "\n").filter { $0.first != "#" } == [])
     }
 
     @Test func `the manual gives the scope of every directive`() throws {
@@ -59,8 +63,8 @@ import Testing
         {
             if line.hasPrefix("# ") { comment += line.dropFirst(1) }
             if line.isEmpty { comment = "" }
-            guard let first = line.first, first.isLetter else { continue }
-            let name = String(line.split(separator: " ")[0])
+            guard let first = line.dropFirst().first, first.isLetter else { continue }
+            let name = String(line.dropFirst().split(separator: " ")[0])
             let directive = try #require(Directive.named(name))
             switch directive.change {
             // The cluster stores it in its own way, with the placement of groups.
@@ -68,7 +72,7 @@ import Testing
                 #expect(comment.hasSuffix("Cluster-wide."), "\(name)")
             case .atRunTime: #expect(comment.contains("At run time"), "\(name)")
             case .atStart: #expect(comment.hasSuffix("Restart."), "\(name)")
-            case .never: Issue.record("\(name) can have one value, so its line is a comment")
+            case .never: #expect(!comment.contains("Scope:"), "\(name)")
             }
         }
     }

@@ -38,7 +38,7 @@ enum Manual {
             report.fields.map { $0.0 == "settings" ? ($0.0, JSON.array(rows + rest)) : $0 })
     }
 
-    /// A comment describes the directives below it, up to the next empty line. `#name value` is a directive with a fixed value.
+    /// A comment describes the directives below it, up to the next empty line. `#name value` is a directive with its default.
     private static func parse(_ text: String) -> [Entry] {
         var entries: [Entry] = []
         var section = ""
