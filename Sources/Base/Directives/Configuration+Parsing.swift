@@ -1,22 +1,26 @@
 internal import Bytes
 public import Settings
 
-// The configuration file: one directive per line, with a name and values as `QuotedWords` splits
-// them; `#` begins a comment line. If a directive is repeated, the last one counts. The command
-// line's directives come after the file's.
+// The configuration file: one directive per line, with a name and values as `ConfigurationLine`
+// splits them. If a directive is repeated, the last one counts. The command line's directives come
+// after the file's.
 
 extension Configuration {
+    /// A file that an `include` line names.
+    public typealias IncludedFile = (name: String, text: String)
+    /// Reads the files that the name or pattern of an `include` line stands for.
+    public typealias Include = (String) throws(ValueError) -> [IncludedFile]
+
     /// Parses a file and the command line's directives, and checks that they are consistent.
     ///
     /// - Parameters:
     ///   - text: the file's contents; empty if there is no file.
     ///   - name: the file's name, for errors.
     ///   - overrides: directives of the command line; see `overrides(from:)`.
-    ///   - include: returns the contents of a file that an `include` line names, nil if it cannot
-    ///     be read.
+    ///   - include: reads the files of an `include` line.
     public static func parse(
         file text: String, name: String, overrides: [(String, String)] = [],
-        include: (String) -> String? = { _ in nil }
+        include: Include = { (_) throws(ValueError) in throw ValueError("the file cannot be read") }
     ) throws(ConfigurationError) -> Configuration {
         var parser = ConfigurationParser()
         parser.readFile(text, name, depth: 0, include)
@@ -28,7 +32,7 @@ extension Configuration {
     }
 
     /// The valid values in a file, without any check of the whole.
-    public static func values(inFile text: String, include: (String) -> String?) -> Configuration {
+    public static func values(inFile text: String, include: Include) -> Configuration {
         var parser = ConfigurationParser()
         parser.readFile(text, "", depth: 0, include)
         return parser.configuration
@@ -80,7 +84,6 @@ private struct ConfigurationParser {
 
     static let includeDepthMax = 16
     static let errorsMax = 100
-    static let lineBytesMax = 64 << 10
 
     var configuration = Configuration()
     /// Where each directive was last set, in the order of setting.
@@ -91,17 +94,18 @@ private struct ConfigurationParser {
     private var failed: [String] = []
 
     mutating func readFile(
-        _ text: String, _ file: String, depth: Int, _ include: (String) -> String?
+        _ text: String, _ file: String, depth: Int, _ include: Configuration.Include
     ) {
-        var number = 0
-        // Split by bytes, because Swift treats "\r\n" as one Character.
-        for line in text.utf8.split(separator: 0x0A, omittingEmptySubsequences: false) {
+        guard !text.utf8.contains(0) else {
+            let reason = "this is UTF-16, or no text at all: save the file as UTF-8"
+            return errors.append(Place(file: file, line: 0, directive: "").error(reason))
+        }
+        for (index, line) in ConfigurationLine.all(in: text).enumerated() {
             // Files that include each other would produce the same errors forever.
             guard errors.count < Self.errorsMax else { return }
-            number += 1
-            let place = Place(file: file, line: number, directive: "")
+            let place = Place(file: file, line: index + 1, directive: "")
             do throws(ConfigurationError) {
-                try readLine(Array(line), place, depth: depth, include)
+                try readLine(line, place, depth: depth, include)
             } catch {
                 errors.append(error)
             }
@@ -109,29 +113,44 @@ private struct ConfigurationParser {
     }
 
     private mutating func readLine(
-        _ line: [UInt8], _ linePlace: Place, depth: Int, _ include: (String) -> String?
+        _ bytes: [UInt8], _ linePlace: Place, depth: Int, _ include: Configuration.Include
     ) throws(ConfigurationError) {
-        let raw = try Self.words(of: line, linePlace)
-        let words = raw.map { String(decoding: $0, as: UTF8.self) }
+        let line: ConfigurationLine
+        do { line = try ConfigurationLine(bytes) } catch { throw linePlace.error(error.reason) }
+        let words = line.words.map { String(decoding: $0, as: UTF8.self) }
         var place = linePlace
         guard let first = words.first else { return }
         place.directive = Self.shown(first, Array(words.dropFirst()))
         if first.asciiLowercased() == "user" {
             guard words.count > 1 else { throw place.error("wrong number of arguments") }
-            return configuration.access.users.append(raw.dropFirst().map(\.self))
+            return configuration.access.users.append(Array(line.words.dropFirst()))
         }
-        guard raw.allSatisfy({ String(validating: $0, as: UTF8.self) != nil }) else {
+        guard line.words.allSatisfy({ String(validating: $0, as: UTF8.self) != nil }) else {
             throw linePlace.error("the line is not UTF-8")
         }
-        guard first.asciiLowercased() == "include" else {
-            return try set(first, Array(words.dropFirst()), place)
+        if first.asciiLowercased() == "include" {
+            do {
+                try line.refuseComment(inList: false)
+                return try readIncluded(Array(words.dropFirst()), depth: depth + 1, include)
+            } catch { throw place.error(error.reason) }
         }
-        guard words.count == 2 else { throw place.error("wrong number of arguments") }
-        guard depth < Self.includeDepthMax else {
-            throw place.error("files include each other too deeply")
+        if let directive = Directive.named(first) {
+            do { try line.refuseComment(inList: directive.takesWords) } catch {
+                failed.append(directive.name)
+                throw place.error(error.reason)
+            }
         }
-        guard let included = include(words[1]) else { throw place.error("the file cannot be read") }
-        readFile(included, words[1], depth: depth + 1, include)
+        try set(first, Array(words.dropFirst()), place)
+    }
+
+    private mutating func readIncluded(
+        _ words: [String], depth: Int, _ include: Configuration.Include
+    ) throws(ValueError) {
+        guard words.count == 1 else { throw ValueError("wrong number of arguments") }
+        guard depth <= Self.includeDepthMax else {
+            throw ValueError("files include each other too deeply")
+        }
+        for file in try include(words[0]) { readFile(file.text, file.name, depth: depth, include) }
     }
 
     /// A directive as errors quote it. They end up in the service's log.
@@ -158,11 +177,11 @@ private struct ConfigurationParser {
         _ name: String, _ words: [String], _ place: Place
     ) throws(ConfigurationError) {
         guard let directive = Directive.named(name) else {
-            guard Directive.ignored.contains(name.asciiLowercased()) else {
+            if let reason = RedisDirectives.objection(to: name) {
                 // The value of a mistyped `requirepass` is a password.
                 var place = place
                 place.directive = name
-                throw place.error("unknown directive")
+                throw place.error(reason)
             }
             if !configuration.ignoredDirectives.contains(name) {
                 configuration.ignoredDirectives.append(name)
@@ -195,25 +214,6 @@ private struct ConfigurationParser {
             let place = places.last { conflict.directives.contains($0.name) }?.place
             errors.append(
                 (place ?? Place(file: "defaults", line: 0, directive: "")).error(conflict.reason))
-        }
-    }
-
-    private static func words(of line: [UInt8], _ place: Place) throws(ConfigurationError)
-        -> [[UInt8]]
-    {
-        guard let first = line.first(where: { !QuotedWords.isSpace($0) }),
-            first != UInt8(ascii: "#")
-        else { return [] }
-        guard line.count <= lineBytesMax else { throw place.error("the line is too long") }
-        var words: [[UInt8]] = []
-        var splitter = QuotedWords(line.span)
-        while true {
-            var word = ByteBuffer()
-            switch splitter.next(into: &word) {
-            case .end: return words
-            case .unbalancedQuotes: throw place.error("unbalanced quotes")
-            case .word: words.append(word.copyBytes())
-            }
         }
     }
 }

@@ -12,9 +12,7 @@ extension Configuration {
     ///   - users: for each user, the name and the rules; nil to leave the `user` lines alone.
     public func rewriting(_ text: String, of current: Configuration, users: [[[UInt8]]]?) -> String
     {
-        var lines = text.utf8.split(separator: 0x0A, omittingEmptySubsequences: false).map {
-            String(decoding: $0, as: UTF8.self)
-        }
+        var lines = ConfigurationLine.all(in: text).map { String(decoding: $0, as: UTF8.self) }
         if lines.last == "" { lines.removeLast() }
         func name(of line: String) -> String {
             let word = Self.words(of: line)[0].asciiLowercased()
@@ -41,15 +39,21 @@ extension Configuration {
             replace(
                 directive.name,
                 with: (resets ? [directive.name + " \"\""] : []) + [
-                    ([directive.name] + words.map { Self.quoted(Array($0.utf8)) }).joined(
+                    ([directive.name] + words.map { Self.quoted(value: Array($0.utf8)) }).joined(
                         separator: " ")
                 ])
         }
         if let users {
             replace(
-                "user", with: users.map { (["user"] + $0.map(Self.quoted)).joined(separator: " ") })
+                "user", with: users.map { (["user"] + $0.map { Self.quoted($0) }).joined(separator: " ") })
         }
         return lines.map { $0 + "\n" }.joined()
+    }
+
+    private static func quoted(value: [UInt8]) -> String {
+        let text = quoted(value)
+        return text.hasPrefix("\"") || !ConfigurationLine.resemblesComment(value)
+            ? text : "\"\(text)\""
     }
 
     private static func quoted(_ word: [UInt8]) -> String {

@@ -317,35 +317,4 @@ extension Directive {
     ) -> Directive {
         .integer(name, field, 0...compactMax, .clusterWide)
     }
-
-    /// Directives of redis.conf that have no effect here. They are accepted with a warning, so that
-    /// a node starts with a file written for Redis. This list has only directives that can be
-    /// ignored without breaking a promise; the others are `fixed`, and any other value is refused.
-    static let ignored: [String] = [
-        "activedefrag", "active-expire-effort", "activerehashing", "always-show-logo",
-        "aof-load-truncated", "aof-rewrite-incremental-fsync", "aof-timestamp-enabled",
-        "aof-use-rdb-preamble", "appenddirname", "appendfilename", "auto-aof-rewrite-min-size",
-        "auto-aof-rewrite-percentage", "aof-rewrite-cpulist", "bgsave-cpulist", "bio-cpulist",
-        "cluster-announce-human-nodename", "crash-log-enabled",
-        "crash-memcheck-enabled", "dbfilename", "disable-thp", "dynamic-hz",
-        "hide-user-data-from-log", "hz", "io-threads-do-reads",
-        "jemalloc-bg-thread", "latency-tracking",
-        "lazyfree-lazy-eviction", "lazyfree-lazy-expire", "lazyfree-lazy-server-del",
-        "lazyfree-lazy-user-del", "lazyfree-lazy-user-flush",
-        "locale-collate", "max-new-connections-per-cycle", "max-new-tls-connections-per-cycle",
-        "maxmemory-eviction-tenacity",
-        "no-appendfsync-on-rewrite", "oom-score-adj",
-        "oom-score-adj-values", "pidfile", "proc-title-template", "rdb-del-sync-files",
-        "rdb-save-incremental-fsync", "rdbchecksum", "rdbcompression",
-        "repl-backlog-size", "repl-backlog-ttl", "repl-disable-tcp-nodelay",
-        "repl-diskless-load", "repl-diskless-sync", "repl-diskless-sync-delay",
-        "repl-diskless-sync-max-replicas", "replica-lazy-flush", "replica-priority",
-        "replica-read-only", "replica-serve-stale-data", "server-cpulist",
-        "set-max-listpack-entries",
-        "set-max-listpack-value", "set-proc-title",
-        "stop-writes-on-bgsave-error",
-        "supervised", "syslog-enabled", "tls-dh-params-file",
-        "tls-prefer-server-ciphers", "tls-session-cache-size", "tls-session-cache-timeout",
-        "tls-session-caching",
-    ]
 }

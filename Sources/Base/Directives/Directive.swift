@@ -171,7 +171,7 @@ extension Directive {
             name: name, change: .never, takesWords: true, read: { _ in value },
             write: { (_, words) throws(ValueError) in
                 guard words.joined(separator: " ").asciiLowercased() == value else {
-                    throw ValueError("only '\(value)' is possible: \(reason)")
+                    throw ValueError("only '\(value)' is possible: \(reason). Delete this line")
                 }
             })
     }

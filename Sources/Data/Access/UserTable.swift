@@ -49,12 +49,24 @@ public struct UserTable: Sendable {
 
     /// The lines of an ACL file, as `init(lines:)` takes them.
     public static func lines(ofFile text: [UInt8]) throws(AccessError) -> [[Word]] {
+        guard !text.contains(0) else {
+            throw AccessError("this is UTF-16, or no text at all: save the file as UTF-8")
+        }
+        let mark = "\u{FEFF}".utf8
         var lines: [[Word]] = []
-        for (number, line) in text.split(separator: 0x0A, omittingEmptySubsequences: false)
-            .enumerated()
+        for (number, line) in text.dropFirst(text.starts(with: mark) ? mark.count : 0)
+            .split(separator: 0x0A, omittingEmptySubsequences: false).enumerated()
         {
+            // Otherwise a file with such line ends could be a single comment, and let everybody in.
+            guard line.split(separator: 0x0D).count(where: { $0.contains { $0 > 0x20 } }) < 2 else {
+                throw AccessError(
+                    "lines must end with LF or CR LF, not with CR alone: convert the file")
+            }
             let words = line.split { $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }.map(Array.init)
             guard let first = words.first, first[0] != UInt8(ascii: "#") else { continue }
+            guard !first.elementsEqual("role".utf8) else {
+                throw AccessError("line \(number + 1): \(AccessError.noRoles)")
+            }
             guard first.elementsEqual("user".utf8), words.count > 1 else {
                 throw AccessError(
                     "line \(number + 1) should start with user keyword followed by the username")
@@ -106,7 +118,9 @@ public struct UserTable: Sendable {
         }
         var rules = self[name]?.rules ?? User.Rules(hasAllChannels: hasAllChannels)
         for (at, rule) in try Self.joiningSelectors(words).enumerated() {
+            let rule = isFromFile ? Self.withoutAllDatabases(rule) : rule
             do { try rules.apply(rule, hasAllChannels: hasAllChannels) } catch {
+                let error = isFromFile ? error.advising(onRuleInFile: rule) : error
                 let mayBeSecret =
                     !"+-~%&(".utf8.contains(rule[0]) || rule.contains(UInt8(ascii: ">"))
                 if isFromFile, mayBeSecret {
@@ -118,6 +132,14 @@ public struct UserTable: Sendable {
             }
         }
         insert(User(name, rules))
+    }
+
+    /// Valkey may save `alldbs` for a user or a selector. Here every user has all databases.
+    private static func withoutAllDatabases(_ rule: Word) -> Word {
+        let all = Array("alldbs".utf8)
+        guard rule.first == UInt8(ascii: "(") else { return rule == all ? [] : rule }
+        let inner = rule.dropFirst().dropLast().split(separator: 0x20).map(Array.init)
+        return rule.prefix(1) + inner.filter { $0 != all }.line + rule.suffix(1)
     }
 
     private mutating func insert(_ user: User) {

@@ -88,13 +88,13 @@ public enum ServerCommand {
             throw NodeStartError("standard input holds no configuration")
         }
         let configuration = try Configuration.parse(
-            file: text, name: file, overrides: overrides, include: { try? TextFile.read($0) })
+            file: text, name: file, overrides: overrides, include: IncludedFiles.read)
         return (configuration, file == "-" ? "" : TextFile.absolute(file))
     }
 
     /// What a file sets, even if it is valid only together with the command line.
     static func unchecked(_ file: String) throws -> Configuration {
-        Configuration.values(inFile: try TextFile.read(file), include: { try? TextFile.read($0) })
+        Configuration.values(inFile: try TextFile.read(file), include: IncludedFiles.read)
     }
 
     /// Adds the users of `aclfile`, and checks what only the command table can tell.

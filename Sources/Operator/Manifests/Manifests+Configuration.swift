@@ -70,7 +70,8 @@ extension Manifests {
                 ? String(Unicode.Scalar(byte))
                 : "\\x\(byte < 16 ? "0" : "")\(String(byte, radix: 16))"
         }.joined()
-        return escaped == text && !text.isEmpty && !text.utf8.contains(0x20)
+        let resemblesComment = text.contains("#") || text.hasPrefix(";") || text.hasPrefix("//")
+        return escaped == text && !text.isEmpty && !text.utf8.contains(0x20) && !resemblesComment
             ? text : "\"\(escaped)\""
     }
 }

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct EtcdDirectiveTests {
     private func parse(_ text: String) throws -> Configuration {
-        try Configuration.parse(file: text, name: "f") { _ in "etcd-tenant included 9" }
+        try Configuration.parse(file: text, name: "f") { [($0, "etcd-tenant included 9")] }
     }
 
     @Test(arguments: [
