@@ -86,7 +86,10 @@ class Contender:
 
 
 def skein(options, *more, binary=None):
-    server = Skein(options.nodes, *as_arguments([*options.directive, *more]), parent=options.dir, binary=binary)
+    directives = [*options.directive, *more]
+    if not binary and any(directive.startswith("appendfsync") for directive in directives):
+        directives.append("allow-write-loss yes")
+    server = Skein(options.nodes, *as_arguments(directives), parent=options.dir, binary=binary)
     nodes = server.nodes()  # followers first
     port = nodes[-1][1] if options.via == "leader" else nodes[0][1]
     name = os.path.basename(binary or "") or " ".join(more) or "skein, %d nodes" % options.nodes

@@ -1225,6 +1225,7 @@ components:
         advice: { type: string }
         writes_refused: { type: array, items: { enum: [import-mode, memory-full, disk-full, busy-script, client-pause, no-clock] } }
         remedies: { type: array, items: { type: string } }
+        relaxed_syncs: { enum: [everysec, 'no', null], description: 'The value of appendfsync, if a power failure can lose acknowledged writes' }
         nodes: { type: array, items: { $ref: '#/components/schemas/NodeStatus' } }
         group_count: { type: integer }
         majority_hosts: { type: array, items: { type: string }, description: The labels or addresses of machines that hold the majority of a group }

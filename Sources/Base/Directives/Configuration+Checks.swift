@@ -123,6 +123,15 @@ extension Configuration {
         )
     }
 
+    /// Why this node must not found a cluster; nil if it may. A stock redis.conf has `appendfsync everysec`, so that line
+    /// alone does not show that its author wants to give up durability.
+    public var objectionToRelaxedFounding: String? {
+        guard appendfsync != .always, !allowsWriteLoss else { return nil }
+        return "a new cluster with 'appendfsync \(appendfsync.rawValue)' could lose acknowledged "
+            + "writes in a power failure. Delete that line to keep every write, or add "
+            + "'allow-write-loss yes' to accept the loss"
+    }
+
     /// Warnings for the start, one line each: directives without effect, and risky settings.
     public var warnings: [String] {
         let ignored =
@@ -132,16 +141,17 @@ extension Configuration {
 
     private var risks: [String] {
         var risks: [String] = []
+        let condition = allowsWriteLoss ? "" : ". A new cluster also needs 'allow-write-loss yes'"
         switch appendfsync {
         case .always: break
         case .everysec:
             risks.append(
                 "appendfsync everysec: ACKNOWLEDGED WRITES OF THE LAST SECOND CAN BE LOST when a "
-                    + "majority of nodes crashes at the same time")
+                    + "majority of nodes crashes at the same time\(condition)")
         case .no:
             risks.append(
                 "appendfsync no: ACKNOWLEDGED WRITES CAN BE LOST when a majority of nodes crashes "
-                    + "at the same time")
+                    + "at the same time\(condition)")
         }
         if !protectedMode, requirepass.isEmpty, access.users.isEmpty, access.file.isEmpty,
             bind.contains(where: { !$0.isLoopback })

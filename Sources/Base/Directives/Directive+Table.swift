@@ -208,6 +208,7 @@ extension Directive {
                 guard !path.isEmpty else { throw ValueError("a directory is needed") }
             }),
         .choice("appendfsync", \.appendfsync, .atStart),
+        .flag("allow-write-loss", \.allowsWriteLoss, .atStart),
         .bytes("raft-log-cache", \.raftLogCache, 1 << 20...1 << 40, .atRunTime),
         .bytes("maxmemory", \.maxMemory, 0...1 << 50, .atRunTime),
         .choice("storage-engine", \.storage.engine, .atStart),

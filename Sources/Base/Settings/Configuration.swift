@@ -131,6 +131,8 @@ public struct Configuration: Sendable, Equatable {
     public var dir = "./data"
     /// `appendfsync`: when log entries with data are synced.
     public var appendfsync = AppendFsync.always
+    /// `allow-write-loss`: whether a cluster may be founded with a relaxed `appendfsync`.
+    public var allowsWriteLoss = false
     /// `raft-log-cache`: bytes of log entries cached in memory, for all groups together.
     public var raftLogCache = 64 << 20
     /// `maxmemory`: bytes of keys beyond which values move to `storage`, `eviction` applies, or commands that add data

@@ -2,6 +2,7 @@ internal import Bytes
 internal import CSkein
 internal import Commands
 public import DataFiles
+internal import Directives
 public import Engine
 internal import Glibc
 internal import Logging
@@ -98,6 +99,10 @@ extension NodeHost {
         if Engine.isInNoCluster(recovered.nodeRecords) {
             try founding.restrain(&configuration, log)
             configuration.foundingDelay = foundingDelay(among: configuration.members)
+            // With other founders, only the engine can tell whether an empty directory means a new cluster.
+            if configuration.foundsAlone, let reason = configuration.objectionToRelaxedFounding {
+                throw NodeStartError(reason)
+            }
         }
         let store = try StoreDirectory(in: places.directory, configuration)
         if store != nil {

@@ -1,5 +1,6 @@
 public import Bytes
 internal import Cluster
+internal import Directives
 public import NodeCore
 public import PeerProtocol
 public import Peers
@@ -437,6 +438,9 @@ extension Membership {
                 return context.log(.warning, "bootstrap-refused reason=\"\(reason)\"")
             }
             admitted = found.sorted { $0.node < $1.node }
+        }
+        if let reason = context.configuration.objectionToRelaxedFounding {
+            return context.fail(reason)
         }
         invariant(admitted.contains(me), "a node takes part in a vote that does not know it")
         orders.append(.record(.bootstrap(admitted)))

@@ -46,6 +46,9 @@ extension ClusterStatus {
         if let archive, archive.warning != nil {
             parts.append(archive.isLagging ? "the archive lags" : "the archive is failing")
         }
+        if let relaxedSyncs {
+            parts.append("a power failure can lose writes (appendfsync \(relaxedSyncs))")
+        }
         return parts.joined(separator: ", ")
     }
 
@@ -200,6 +203,7 @@ extension ClusterStatus {
             "verdict": .string(verdict.rawValue), "summary": .string(summary),
             "safe_to_stop_a_node": .bool(isSafeToStopNode), "advice": .string(advice),
             "writes_refused": JSON(refusals), "remedies": JSON(remedies),
+            "relaxed_syncs": JSON(relaxedSyncs),
             "nodes": .array(nodes.map(\.json)), "group_count": .integer(groups.count - 1),
             "majority_hosts": JSON(majorityMachines.map(\.name)),
             "copysets": .array(copysets.map { JSON($0) }),

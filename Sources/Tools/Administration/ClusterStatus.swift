@@ -120,6 +120,8 @@ public struct ClusterStatus: Sendable {
     /// How many more nodes make another copyset; nil while a witness holds groups.
     let nodesUntilCopyset: Int?
     let hasImporter: Bool
+    /// The `appendfsync` of a node that acknowledges writes before it syncs them; nil if none does. It does not affect the verdict.
+    let relaxedSyncs: String?
     /// They do not affect the verdict.
     let tenants: [TenantSummary]
     /// Nil without `archive-url`. Its problems make the cluster degraded, but do not keep a node from being stopped.
@@ -152,6 +154,7 @@ public struct ClusterStatus: Sendable {
         scarceReplicas = map.replicasPossible < map.replicasWanted ? map.replicasPossible : nil
         nodesUntilCopyset = map.nodesUntilCopyset > 0 ? map.nodesUntilCopyset : nil
         hasImporter = replies.contains(where: \.hasImporter)
+        relaxedSyncs = replies.compactMap(\.relaxedSyncs).first
         tenants = TenantSummary.all(in: replies.filter(\.reason.isEmpty))
         archive = ArchiveSummary(replies.filter(\.reason.isEmpty))
         standby = StandbySummary(replies.filter(\.reason.isEmpty))

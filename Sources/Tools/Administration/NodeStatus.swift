@@ -83,6 +83,8 @@ public struct NodeStatus: Sendable {
     /// Such as `40% loaded, 25 s left`; nil unless it is loading a snapshot or replaying a long log.
     let loadProgress: String?
     let settingsVersion: Int
+    /// Its `appendfsync`; nil if that is `always`.
+    let relaxedSyncs: String?
     /// Why it refuses or holds writes, such as `import-mode` or `memory-full`.
     let refusals: [String]
     /// What else it knows first-hand to be wrong, such as `disk-slow` or `archive-failing`.
@@ -140,6 +142,7 @@ public struct NodeStatus: Sendable {
         }
         relayed = own.words("relayed")
         fileDiffers = own.words("file-differs")
+        relaxedSyncs = own["appendfsync"].flatMap { $0 == "always" ? nil : $0 }
         secrets = own.words("secrets")
         settingsVersion = own.integer("settings-version")
         replicationFactor = own.integer("replication-factor")

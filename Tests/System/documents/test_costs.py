@@ -25,7 +25,7 @@ SHAPES = {  # of about 1 KB
 @alone
 def test_one_field(site):
     """Sets random fields to strings of random lengths. Without replication and syncs, which would hide the difference."""
-    cluster, chance = site.skein(1, "auto-split no", "appendfsync no"), random.Random(site.seed)
+    cluster, chance = site.skein(1, "auto-split no", "appendfsync no", "allow-write-loss yes"), random.Random(site.seed)
     client, pid, copies, batch, small, large = site.client(cluster.base), cluster.pid(1), site.size(6, 12), 200, 10, 90_000
     for count in small, large:
         value = text({"list": [record(n) for n in range(count // 2)], "map": {"r%d" % n: record(n) for n in range(count // 2)}})

@@ -48,7 +48,7 @@ class ControlPlane:
         with contextlib.suppress(PermissionError):
             os.setpriority(os.PRIO_PROCESS, 0, priority - 5)
         # One node without fsync leaves the machine to the clusters under test. `scripts/test etcd` tests failovers of this store.
-        site.node("store", "etcd-port 2379", "appendfsync no", "request-timeout 30000", "queue-wait-limit 0").start().ready()
+        site.node("store", "etcd-port 2379", "appendfsync no", "allow-write-loss yes", "request-timeout 30000", "queue-wait-limit 0").start().ready()
         self.start_api_server()
         api = API(site.dir)
         self.wait(lambda: api.send("GET", "/readyz"), "kube-apiserver is ready")

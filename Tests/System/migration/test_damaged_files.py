@@ -27,7 +27,7 @@ def mutated(chance, original):
 
 @pytest.mark.parametrize("count", [pytest.param(200, marks=slow), pytest.param(10_000, marks=long)])
 def test_random_damage(site, count):
-    skein, originals = site.skein(1, "appendfsync no"), []
+    skein, originals = site.skein(1, "appendfsync no", "allow-write-loss yes"), []
     for reference in references():
         source = site.redis(reference)
         fill(source.port, count=200, fields_expire=reference != "redis7")

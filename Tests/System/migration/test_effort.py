@@ -27,7 +27,7 @@ def seconds(client, *words, before=()):
 
 @slow
 def test_pending_entries(site):
-    client = site.client(site.skein(1, "appendfsync no").base)
+    client = site.client(site.skein(1, "appendfsync no", "allow-write-loss yes").base)
     client("XGROUP CREATE full g 0 MKSTREAM")
     for first in range(1, ENTRIES, 1000):
         client.many([["XADD", "full", number, "a", 1] for number in range(first, first + 1000)])
@@ -57,7 +57,7 @@ SOURCES = {
 @slow
 def test_similar_strings(site):
     """Jobs that differ only in an id, against jobs that differ everywhere."""
-    client, chance = site.client(site.skein(1, "appendfsync no").base), random.Random(1)
+    client, chance = site.client(site.skein(1, "appendfsync no", "allow-write-loss yes").base), random.Random(1)
     times = {}
     for kind, jobs in (("random", [chance.randbytes(230).hex() for _ in range(JOBS)]),
                        ("similar", ["%s%06d%s" % ("x" * 227, number, "y" * 227) for number in range(JOBS)])):

@@ -377,7 +377,7 @@ def test_moving_slots(site):
 
 
 def test_directory_of_redis(site):
-    """Debian's redis.conf starts a node once the lines that one message lists are gone, and the node points to its files."""
+    """Debian's redis.conf starts a node once the lines that it refuses are gone, and the node points to its files."""
     stock = "/etc/redis/redis.conf"
     if not os.access(stock, os.R_OK):
         pytest.skip("%s cannot be read" % stock)
@@ -390,8 +390,10 @@ def test_directory_of_redis(site):
     command = [SERVER, site.path("redis.conf"), "--port", str(port), "--dir", site.path("data"), "--logfile", site.path("log")]
     refused = {int(number) for number in re.findall(r"redis\.conf:(\d+)", run(*command, code=1))}
     assert 0 < len(refused) < 5, refused
-    with open(site.path("redis.conf"), "w") as conf:
-        conf.writelines(line for number, line in enumerate(lines, 1) if number not in refused)
+    lines = [line for number, line in enumerate(lines, 1) if number not in refused]
+    site.file("redis.conf", "".join(lines))
+    assert "allow-write-loss" in run(*command, code=1)
+    site.file("redis.conf", "".join(line for line in lines if not line.startswith("appendfsync")))
     nodes.spawn(site.cleanup, *command, stderr=subprocess.DEVNULL)
     wait(lambda: not isinstance(site.client(port)("SET k v"), Error), "the node serves")
     with open(site.path("log")) as log:

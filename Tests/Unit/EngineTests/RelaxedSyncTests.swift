@@ -12,8 +12,11 @@ import WAL
 /// of its machine. The simulator checks what happens to the data: see the scenarios whose names
 /// begin with relaxed.
 @Suite struct RelaxedSyncTests {
-    private static func formed(_ mode: AppendFsync = .no) throws -> EngineCluster {
-        try EngineCluster.formed { $0.appendfsync = mode }
+    private static func formed(_ mode: AppendFsync = .no, nodes: Int = 3) throws -> EngineCluster {
+        try EngineCluster.formed(nodes: nodes) {
+            $0.appendfsync = mode
+            $0.allowsWriteLoss = true
+        }
     }
 
     /// Crashes the node's machine, not just its process.
@@ -52,6 +55,7 @@ import WAL
     private static func start(_ mode: AppendFsync) throws -> (synced: [Bool], node: SingleNode) {
         var configuration = Configuration()
         configuration.appendfsync = mode
+        configuration.allowsWriteLoss = true
         let node = try SingleNode(configuration, turns: 0)
         var synced: [Bool] = []
         for _ in 0..<50 where node.engine.replicas.count < 2 {
@@ -173,7 +177,7 @@ import WAL
     }
 
     @Test func `successive gaps are not mistaken for simultaneous ones`() throws {
-        let cluster = try EngineCluster.formed(nodes: 5) { $0.appendfsync = .no }
+        let cluster = try Self.formed(nodes: 5)
         let leader = try #require(cluster.leader())
         let others = (0..<5).filter { $0 != leader }
         let (first, second, last) = (others[0], others[1], others[2])
@@ -210,7 +214,7 @@ import WAL
     }
 
     @Test func `a machine without a boot id counts as restarted`() throws {
-        let cluster = try EngineCluster.formed { $0.appendfsync = .no }
+        let cluster = try Self.formed()
         cluster.stop(0)
         try cluster.start(0)
         #expect(!Self.lacks(0, of: cluster))

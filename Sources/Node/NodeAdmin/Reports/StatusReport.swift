@@ -143,6 +143,7 @@ enum StatusReport {
                 ),
                 ("state", state), ("reason", engine.context.whyNoMember ?? ""),
                 ("relayed", engine.context.diagnostics.host.relayedPeers.joined(separator: ",")),
+                ("appendfsync", engine.context.configuration.appendfsync.rawValue),
                 ("file-differs", engine.membership.settings.differences.joined(separator: ",")),
                 ("secrets", engine.context.access.secrets.fingerprints.joined(separator: ",")),
             ] + storage(engine),

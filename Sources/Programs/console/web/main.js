@@ -98,6 +98,7 @@ function frame() {
     h("div.page",
       h("header.top", h("h1", title),
         busy && h("a.wide", {href: busy.title === "backup" ? "#backups" : "#topology"}, badge(`${busy.title}: ${Math.floor(100 * busy.done / busy.total)} %`, "info")),
+        report?.relaxed_syncs && h("a", {href: "#overview", title: report.summary, key: "syncs"}, badge("relaxed syncs", tone("degraded"))),
         h("a", {href: "#overview", title: report?.summary, key: "verdict"}, isLost ? badge("no connection", "bad") : report && badge(report.verdict, tone(report.verdict))),
         button(icon("M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18zM12 3v18M12 8h8M12 12h9M12 16h8"), toggleTheme, "plain", {"aria-label": "Switch between light and dark", title: "Light or dark"}),
         token.get() ? button([h("span.wide", user), icon("M10 4H5v16h5M15 8l4 4-4 4M19 12H9")], logOut, "plain", {"aria-label": `Log out ${user}`, title: "Log out"})

@@ -538,6 +538,7 @@ extension Configuration {
             ("leader-priority", "\(options.priority(of: node))"),
             ("read-lease", options.leaseDirective),
             ("appendfsync", options.disk.mode.rawValue),
+            ("allow-write-loss", "yes"),
         ]
         let region = options.region(of: node)
         if !region.isEmpty { overrides.append(("region", region)) }
