@@ -657,7 +657,8 @@ paths:
       tags: [admin]
       summary: Changes directives on all nodes, or on one
       description: >-
-        An invalid value changes nothing. Directives that are not cluster-wide last until a node restarts.
+        An invalid value changes nothing. The cluster stores a change for all nodes. A change for one node lasts until that node
+        restarts.
       requestBody:
         required: true
         content:
@@ -1474,6 +1475,7 @@ components:
       properties:
         name: { type: string }
         scope: { enum: [cluster, node, restart] }
+        stored: { type: boolean, description: 'Whether the cluster has stored a value for all nodes, although the scope is node' }
         value: { type: [string, 'null'], description: 'Null if the nodes differ. Passwords are hidden' }
         values: { type: object, additionalProperties: { type: [string, 'null'] } }
         section: { type: string, description: 'With describe=1' }
@@ -1491,6 +1493,7 @@ components:
       required: [cluster, results]
       properties:
         cluster: { type: boolean, description: 'Whether a cluster-wide directive was set' }
+        temporary: { type: [string, 'null'], description: 'Why the change lasts only until a restart; null if it is durable' }
         results: { type: array, items: { type: object, properties: { node: { type: string }, error: { type: [string, 'null'] } } } }
     SlowCommands:
       type: object

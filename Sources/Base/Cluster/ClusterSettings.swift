@@ -119,7 +119,7 @@ public struct ClusterSettings: Equatable, Sendable {
         values = try Self.values(from: &reader)
     }
 
-    private static func encode(_ values: [String: [UInt8]], into buffer: inout ByteBuffer) {
+    static func encode(_ values: [String: [UInt8]], into buffer: inout ByteBuffer) {
         buffer.append(varint: UInt64(values.count))
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
             buffer.append(lengthPrefixed: Array(name.utf8).span)
@@ -127,9 +127,7 @@ public struct ClusterSettings: Equatable, Sendable {
         }
     }
 
-    private static func values(from reader: inout ByteReader) throws(DecodeError) -> [String:
-        [UInt8]]
-    {
+    static func values(from reader: inout ByteReader) throws(DecodeError) -> [String: [UInt8]] {
         var values: [String: [UInt8]] = [:]
         var previous = ""
         for _ in 0..<(try reader.readCount()) {

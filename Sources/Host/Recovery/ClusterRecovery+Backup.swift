@@ -73,9 +73,11 @@ extension ClusterRecovery {
 }
 
 extension ClusterSettings {
-    /// The values are empty rather than absent, so that a copy of the old configuration file cannot bring them back.
-    fileprivate var withoutArchive: ClusterSettings {
-        ["archive-url", "standby-of"].reduce(self) { settings, name in
+    /// Without the old cluster's archive, and without the stored directives, which describe its machines. The values are empty
+    /// rather than absent, so that a copy of the old configuration file cannot bring the archive back.
+    fileprivate var forRestore: ClusterSettings {
+        let stored = values[Self.storedKey] == nil ? [] : [Self.storedKey]
+        return (["archive-url", "standby-of"] + stored).reduce(self) { settings, name in
             // Only a name that is absent may not fit.
             settings.applying(
                 Change(base: settings.version, token: 0, values: [name: []]),
@@ -97,7 +99,7 @@ extension ClusterRecovery.Plan {
         }
         let founding = try ClusterRecovery.Founding(
             after: old, InterruptedMerges(endingAllOf: old), by: node, boots: 0, epoch: 1,
-            settings: old.settings.withoutArchive, seed: seed)
+            settings: old.settings.forRestore, seed: seed)
         self.founding = founding
         records = founding.records
         let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }

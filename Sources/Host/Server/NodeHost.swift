@@ -32,6 +32,8 @@ public final class NodeHost {
     let log: Logger
     let sink: LogSink
     let liveness: PairLiveness
+    /// The `maxclients` for which the start has secured file descriptors. A stored value may be higher.
+    let fittedMaxclients: Int
     var engine: Engine
     // Set before the loop runs; they refer back to the host.
     private(set) var clients: ClientListener!
@@ -84,6 +86,7 @@ public final class NodeHost {
         self.sink = sink
         log = Logger(sink)
         self.liveness = liveness
+        fittedMaxclients = configuration.maxclients
         self.engine = engine
         self.history = history
         storeWatch = store?.watch
@@ -135,6 +138,8 @@ public final class NodeHost {
         turn.onTurn = { [unowned self] in endTurn() }
         turn.onSecond = { [unowned self] in secondPassed() }
         adoptCredentials()
+        // The cluster may have stored other TLS directives than the file has.
+        followCredentials()
     }
 
     /// Where clients are accepted; with the actual port if the configured one is 0.
@@ -325,16 +330,18 @@ public final class NodeHost {
         }
     }
 
+    private func followCredentials() {
+        guard Credentials.Sources(engine.configuration) != triedSources else { return }
+        do { try reloadCredentials(engine.configuration) } catch {
+            say(
+                .warning,
+                "credentials-not-reloaded error=\"\(error)\" effect=\"the old ones stay in use\"")
+        }
+    }
+
     private func secondPassed() {
         manager.tell(.alive)
-        if Credentials.Sources(engine.configuration) != triedSources {
-            do { try reloadCredentials(engine.configuration) } catch {
-                say(
-                    .warning,
-                    "credentials-not-reloaded error=\"\(error)\" effect=\"the old ones stay in use\""
-                )
-            }
-        }
+        followCredentials()
         arrangeFrontEnds()
         do {
             try archiver?.follow(

@@ -22,6 +22,8 @@ extension Engine {
         case .get:
             let values = context.configuration.get((2..<request.count).map { request.text($0) })
             return reply(index) { $0.map(values) }
+        case .set where request.changesStoredDirectives:
+            return changeStoredDirectives(index, request)
         case .set:
             return setConfiguration(index, request)
         case .resetStatistics:

@@ -19,6 +19,7 @@ extension ClusterAdmin {
     public func settings(matching patterns: [String]) async throws -> JSON {
         let (replies, missing) = try await askAll(["CONFIG", "GET"] + patterns)
         let scopes = try await scopes()
+        let stored = try await ownStatus().storedDirectives ?? []
         let values = replies.map { ReplyFields($0.reply).fields }
         let rows: [JSON] = Set(values.flatMap(\.keys)).sorted().map { name in
             func shown(_ value: String?) -> JSON {
@@ -35,6 +36,7 @@ extension ClusterAdmin {
             }
             return [
                 "name": .string(name), "scope": .string(scopes.fields[name] ?? "restart"),
+                "stored": .bool(stored.contains(name)),
                 "value": isUniform ? shown(values[0][name]) : .null,
                 "values": .object(zip(replies, values).map { ($0.node, shown($1[name])) }),
             ]
@@ -43,9 +45,11 @@ extension ClusterAdmin {
     }
 
     /// Changes directives on all nodes, or on one. The first node checks all values, so an invalid one changes nothing.
+    /// A change for all nodes is then stored in the cluster. That comes last, because it needs a majority and the change does not.
     ///
     /// - Parameter rewrite: also update the configuration files.
-    /// - Returns: under `results` each node's error or null, and under `cluster` whether a cluster-wide directive was set.
+    /// - Returns: under `results` each node's error or null, under `cluster` whether a cluster-wide directive was set,
+    ///   and under `temporary` why the change lasts only until a restart, or null.
     public func set(
         _ pairs: [(name: String, value: String)], on name: String? = nil, rewrite: Bool = false
     )
@@ -66,7 +70,9 @@ extension ClusterAdmin {
                 if case .failure(let error) = outcome { errors[node.number] = error }
             }
         }
+        var temporary: String?
         if let name {
+            temporary = "only a change for all nodes is stored"
             guard local.count == pairs.count else {
                 throw AdminError(.invalid, "a cluster-wide directive cannot be set for one node")
             }
@@ -82,16 +88,57 @@ extension ClusterAdmin {
             }
             if !local.isEmpty {
                 try await ask(members.filter { $0.number != own.number }, command(local))
+                let names = local.map(\.name).filter { scopes[$0.lowercased()] == "node" }
+                temporary = try await store(names, own, members, errors: &errors)
             }
         }
         if rewrite { try await ask(members, ["CONFIG", "REWRITE"]) }
         let results: [JSON] = members.map {
             ["node": .string($0.name), "error": JSON(errors[$0.number]?.description)]
         }
-        return ["cluster": .bool(local.count < pairs.count), "results": .array(results)]
+        return [
+            "cluster": .bool(local.count < pairs.count), "results": .array(results),
+            "temporary": JSON(rewrite ? nil : temporary),
+        ]
     }
 
-    /// By node, the cluster-wide directives for which its configuration file has another value.
+    /// Stores the connected node's values for all nodes. Returns why they were not stored, or nil.
+    ///
+    /// - Parameter errors: by node, why it did not take the values. A failure to store them is added for the other nodes.
+    private func store(
+        _ names: [String], _ own: NodeStatus, _ members: [NodeStatus.Member],
+        errors: inout [Int: AdminError]
+    ) async throws -> String? {
+        guard !names.isEmpty else { return nil }
+        guard own.storedDirectives != nil else { return "storing it needs cluster version 8" }
+        guard errors.values.allSatisfy({ $0.kind == .unavailable }) else {
+            return "a node has refused it"
+        }
+        do { _ = try await link.call(["CONFIG", "SET", "STORE"] + names) } catch let error
+            as AdminError
+        {
+            for member in members where errors[member.number] == nil {
+                errors[member.number] = AdminError(
+                    error.kind, "changed, but storing the change has failed: \(error)")
+            }
+            return "the cluster has not confirmed that it is stored"
+        }
+        errors = errors.mapValues {
+            AdminError($0.kind, "\($0). The node gets the value when it reaches the cluster")
+        }
+        return nil
+    }
+
+    /// Removes the values that `set` has stored, so that each node's configuration file applies again.
+    public func unset(_ names: [String]) async throws {
+        do { _ = try await link.call(["CONFIG", "SET", "UNSET"] + names) } catch let error
+            as AdminError
+        {
+            throw error.asInvalid
+        }
+    }
+
+    /// By node, the cluster-wide and stored directives for which its configuration file has another value.
     public func differingFiles() async throws -> [(node: String, directives: [String])] {
         try await status().nodes.map { ($0.member.name, $0.fileDiffers) }
     }

@@ -33,7 +33,7 @@ public struct ClusterStatus: Sendable {
         let unheard: [String]
         /// Whether it still has older cluster-wide settings or users than another node.
         public let hasOldSettings: Bool
-        /// The cluster-wide directives for which its configuration file has another value. It does not affect the verdict.
+        /// The cluster-wide and stored directives for which its configuration file has another value. It does not affect the verdict.
         public let fileDiffers: [String]
         /// The port of its gateway; nil if it has none, or does not reply.
         public let httpPort: Int?

@@ -76,7 +76,9 @@ public struct NodeStatus: Sendable {
     let state: String
     /// The peers that it reaches only through another member.
     let relayed: [String]
-    /// The cluster-wide directives for which its configuration file has another value.
+    /// The run-time directives that are stored for all nodes; nil if the cluster version is too old for that.
+    let storedDirectives: [String]?
+    /// The cluster-wide and stored directives for which its configuration file has another value.
     public let fileDiffers: [String]
     /// The fingerprints of the cluster secrets that it has loaded, with the one in use first.
     public let secrets: [String]
@@ -143,6 +145,7 @@ public struct NodeStatus: Sendable {
         relayed = own.words("relayed")
         fileDiffers = own.words("file-differs")
         relaxedSyncs = own["appendfsync"].flatMap { $0 == "always" ? nil : $0 }
+        storedDirectives = own["stored"].map { _ in own.words("stored") }
         secrets = own.words("secrets")
         settingsVersion = own.integer("settings-version")
         replicationFactor = own.integer("replication-factor")

@@ -9,7 +9,7 @@ struct Config: ParsableCommand {
         abstract: "Shows, changes and compares the directives of all nodes.",
         discussion:
             "Exits with 1 if a node is unreachable or refuses the request. `diff` also exits with 1 if it finds differences.",
-        subcommands: [Get.self, Put.self, Diff.self])
+        subcommands: [Get.self, Put.self, Unset.self, Diff.self])
 
     struct Get: ParsableCommand {
         static let configuration = CommandConfiguration(
@@ -34,7 +34,7 @@ struct Config: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "set", abstract: "Changes directives on all nodes.",
             discussion:
-                "Cluster-wide directives are durable. The others last until a node restarts, unless --rewrite is given."
+                "The cluster stores the values, which then take precedence over the configuration files. A change with --node lasts until that node restarts."
         )
 
         @OptionGroup var member: Member
@@ -70,7 +70,26 @@ struct Config: ParsableCommand {
             for failure in failures {
                 complain("skein: \(failure["node"].plain): \(failure["error"].plain)")
             }
+            if !report["temporary"].plain.isEmpty {
+                complain(
+                    "skein: the change lasts only until a restart: \(report["temporary"].plain)")
+            }
             if !failures.isEmpty { throw ExitCode(1) }
+        }
+    }
+
+    struct Unset: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Undoes `set`, so that each node uses the value in its own file again.")
+
+        @OptionGroup var member: Member
+
+        @Argument(help: "Names of directives that are not cluster-wide.")
+        var names: [String]
+
+        func run() throws {
+            try member.administer { try await $0.unset(names) }
+            Output.result(["unset": JSON(names)]) { ["cluster: ok"] }
         }
     }
 

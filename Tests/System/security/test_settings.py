@@ -1,6 +1,7 @@
 """Cluster-wide directives and users: they reach every node, and outlive restarts and old files."""
 
 import concurrent.futures
+import json
 import shutil
 import signal
 import time
@@ -70,6 +71,66 @@ def test_config_tool_and_rewrite(site):
     client = members[2].start(keep_file=True).ready().client('a "b')
     assert (value(client, "timeout"), client("ACL", "LIST")) == ("7000", users)
     assert "setting-differs" not in members[2].log()
+
+
+def test_setting_for_all_nodes_lasts(site):
+    """n3 is down during the change, and n4 joins after it."""
+    members = site.cluster(3, "maxmemory 300mb")
+    port = "-p", members[0].port
+    members[2].kill()
+    assert "gets the value" in run(TOOL, "config", "set", *port, "maxmemory", "200mb", "timeout", 5000, code=1)
+    for node in members[:2]:
+        node.kill()
+    members.append(site.node("n4", "join 127.0.0.1:%d" % members[0].port))
+    for node in members:
+        node.start()
+    for node in members:
+        node.ready()
+        wait(lambda: value(node.client(), "maxmemory") == str(200 << 20), node.name + " has the stored value")
+    members[0].logs("setting-differs", "skein config unset maxmemory")
+    assert "maxmemory: the file of n1 differs" in run(TOOL, "config", "diff", *port, code=1)
+    assert json.loads(run(TOOL, "config", "get", "-o", "json", *port, "maxmemory"))["settings"][0]["stored"]
+
+    assert "until a restart" in run(TOOL, "config", "set", *port, "--node", "n2", "timeout", 6000)
+    run(TOOL, "config", "unset", *port, "maxmemory")
+    wanted = [(str(300 << 20), "5000"), (str(300 << 20), "6000"), (str(300 << 20), "5000"), ("0", "5000")]
+    wait(lambda: [(value(node.client(), "maxmemory"), value(node.client(), "timeout")) for node in members] == wanted, "the files apply")
+    members[1].kill()
+    client = members[1].start().ready().client()
+    assert (value(client, "maxmemory"), value(client, "timeout")) == wanted[0]
+    for name, reason in ("auto-split", "cluster-wide"), ("port", "file"), ("maxmemroy", "Unknown"):
+        assert reason in run(TOOL, "config", "unset", *port, name, code=1)
+
+
+def test_setting_without_majority(site):
+    members = site.cluster(3, "request-timeout 1000")
+    for node in members[1:]:
+        node.kill()
+    assert "until a restart" in run(TOOL, "config", "set", "-p", members[0].port, "maxclients", 77, code=1)
+    assert value(members[0].client(), "maxclients") == "77"
+
+
+def test_stored_values_at_a_start(site):
+    """A stored value neither keeps a node from starting, nor cancels the version hold of its file."""
+    authority = site.authority()
+    node = site.node("n1", "tls-port {tls}", "tls-auth-clients no", *authority.directives()).start().ready()
+    run(TOOL, "config", "set", "-p", node.port, "tls-auth-clients", "yes", "cluster-version-hold", "no", "timeout", 5000)
+    node.stop()
+    node.lines = [line for line in node.lines if not line.startswith("tls-ca-cert-file")] + ["cluster-version-hold yes"]
+    client = node.start().ready().client()
+    node.logs("setting-ignored", "tls-auth-clients", "tls-ca-cert-file")
+    assert (value(client, "cluster-version-hold"), value(client, "timeout")) == ("yes", "5000")
+
+
+def test_restore_leaves_stored_values_behind(site):
+    old, new = site.node("n1").start().ready(), site.node("n2")
+    old.client().ok("SET", "key", "value")
+    run(TOOL, "config", "set", "-p", old.port, "maxclients", 77, "auto-split", "no")
+    run(TOOL, "backup", site.path("backups"), "-p", old.port)
+    new.write()
+    run(TOOL, "restore", site.path("backups"), "--config", new.file)
+    client = new.start().ready().client()
+    assert (value(client, "maxclients") == "77", value(client, "auto-split")) == (False, "no")
 
 
 def test_acl_file_and_lockout(site):

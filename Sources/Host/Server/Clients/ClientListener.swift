@@ -165,7 +165,8 @@ final class ClientListener {
 
     /// `maxclients` counts neither lingering sockets nor the etcd front end's, which must not take the descriptors of the log and the peers.
     private var hasFreeDescriptor: Bool {
-        guard lingering.count > 0 || host.engine.hasFrontEnd else { return true }
+        guard lingering.count > 0 || host.engine.hasFrontEnd || sessionCount > host.fittedMaxclients
+        else { return true }
         let configuration = host.engine.configuration
         let limit = DescriptorLimit.clientsMax(
             ioThreads: ioPolicy.threads, engine: configuration.storage.engine)

@@ -67,6 +67,8 @@ public enum OperatorActions {
         let (event, words): (String, ArraySlice<[UInt8]>)
         var arguments: [[UInt8]] { Redaction.redacted(request.arguments) }
         switch command {
+        case .config(.set) where request.changesStoredDirectives:
+            (event, words) = ("change-requested", arguments[2...])
         case .config(.set): return logSettings(request, by: fields(of: client()), &context)
         case .access(.setUser): (event, words) = ("users-changed", arguments[2...2])
         case .access(.deleteUsers), .access(.load):
@@ -126,4 +128,9 @@ public enum OperatorActions {
         }
         return bytes.count > wordBytesMax ? text + "..." : text
     }
+}
+
+extension NodeRequest {
+    /// Whether this CONFIG SET has the form `STORE directive ...` or `UNSET directive ...`.
+    public var changesStoredDirectives: Bool { ["store", "unset"].contains(word(2)) }
 }

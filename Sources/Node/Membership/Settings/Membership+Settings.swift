@@ -28,7 +28,7 @@ extension Membership {
     /// Settings that are read from the map when they are needed.
     private static let unadoptedKeys = [
         StandbyRecord.key, adoptedUsersKey, archiverHostKey, ClusterSettings.usersDraftKey,
-        archiveBegunKey,
+        archiveBegunKey, ClusterSettings.storedKey,
     ]
 
     // MARK: Adopting
@@ -36,6 +36,7 @@ extension Membership {
     /// Puts the map's settings in force, if they are new.
     mutating func adoptSettings(of map: ClusterMap, _ context: inout NodeContext) {
         guard map.settings.version != settings.version else { return }
+        adoptStoredDirectives(of: map.settings, &context)
         settings.version = map.settings.version
         settings.adoptedAt = context.now.boot
         for (name, value) in map.settings.values.sorted(by: { $0.key < $1.key }) {
@@ -74,7 +75,9 @@ extension Membership {
             let remedy =
                 name == ClusterSettings.usersKey && !settings.file.access.file.isEmpty
                 ? "ACL LOAD adopts the file, ACL SAVE overwrites it"
-                : "CONFIG REWRITE overwrites the file"
+                : settings.stored[name] != nil
+                    ? "skein config unset \(name) returns to the files"
+                    : "CONFIG REWRITE overwrites the file"
             context.log(
                 .warning,
                 "setting-differs directive=\(name) effect=\"the cluster's value applies, not this node's file; \(remedy)\""
@@ -121,7 +124,7 @@ extension Membership {
         {
             names.append(ClusterSettings.usersKey)
         }
-        return names
+        return names + storedDifferences(from: cluster)
     }
 
     /// CONFIG REWRITE or ACL SAVE has brought this node's files up to date.

@@ -53,6 +53,8 @@ public struct SettingsChanges {
     var mustReset: Bool
     /// The version in force; nil before the first map.
     var version: UInt64?
+    /// The stored directives of that version.
+    var stored: [String: [UInt8]] = [:]
     /// When `version` last changed.
     var adoptedAt = Instant(nanoseconds: .min)
     /// Whether `file` may have values that the cluster lacks.

@@ -146,7 +146,7 @@ enum StatusReport {
                 ("appendfsync", engine.context.configuration.appendfsync.rawValue),
                 ("file-differs", engine.membership.settings.differences.joined(separator: ",")),
                 ("secrets", engine.context.access.secrets.fingerprints.joined(separator: ",")),
-            ] + storage(engine),
+            ] + storedDirectives(engine) + storage(engine),
             numbers: [
                 ("number", Int(engine.membership.id.raw)), ("map-version", Int(clamping: changes)),
                 ("settings-version", Int(clamping: engine.membership.map?.settings.version ?? 0)),
@@ -161,6 +161,13 @@ enum StatusReport {
                 ),
                 ("scarce-hosts", engine.membership.map?.scarceMachines ?? 0),
             ] + progress)
+    }
+
+    /// The field is absent while the cluster cannot store directives.
+    private static func storedDirectives(_ engine: borrowing Engine) -> [(String, String)] {
+        guard let map = engine.membership.map, map.clusterVersion >= ClusterSettings.storedSince
+        else { return [] }
+        return [("stored", map.settings.storedDirectives.keys.sorted().joined(separator: ","))]
     }
 
     private static func policyLine(_ map: ClusterMap) -> Line {

@@ -19,17 +19,17 @@ function change({name, scope, value, values, default: defaultValue}) {
   const isSecret = /pass$|auth$/.test(name);
   ask({
     title: `Change ${name}`, confirm: "Change",
-    text: scope === "cluster" ? "It reaches every node, and survives restarts." : "It lasts until a node restarts. Put it into the configuration files, too.",
+    text: scope === "cluster" ? "It reaches every node, and survives restarts." : "A change for all nodes survives restarts, and overrides their files until you run skein config unset. A change for one node lasts until that node restarts.",
     // A secret's field starts empty, so confirming it unchanged would remove the password.
     fields: [isSecret ? {name: "value", label: "Value", type: "password", required: true, hint: "To remove it, use CONFIG SET."}
       : {name: "value", label: "Value", value: value ?? Object.values(values)[0], hint: defaultValue != null && `The default is ${defaultValue || "empty"}.`},
       ...scope === "node" ? [{name: "node", label: "Node", options: ["All nodes", ...Object.keys(values)]}] : []],
     act: async ({value, node}) => {
-      const {results} = await request("admin/settings", "PATCH", {settings: {[name]: value}, node: node in values ? node : undefined});
+      const {results, temporary} = await request("admin/settings", "PATCH", {settings: {[name]: value}, node: node in values ? node : undefined});
       await directives.refresh();
       const failures = results.filter(result => result.error).map(result => `${result.node}: ${result.error}`);
       if (failures.length) throw new Error(`The other nodes have the new value. ${failures.join("; ")}`);
-      toast("Changed");
+      toast(temporary ? "Changed until a restart" : "Changed");
     },
   });
 }
@@ -38,7 +38,7 @@ function directiveRow(setting) {
   const value = setting.value === null ? Object.entries(setting.values).map(pair => pair.join(": ")).join("\n") : isChanged(setting) ? setting.value : setting.default ?? setting.value;
   return h("tr", {key: setting.name, class: isChanged(setting) ? "changed" : ""},
     h("td", h("strong.code.cell", setting.name)), h("td", h("span.code.cell", value || "–")), h("td.wide", h("span.code.cell", setting.default || "–")),
-    h("td.wide", badge(SCOPES[setting.scope], setting.scope === "cluster" ? "info" : "")),
+    h("td.wide", badge(setting.stored ? "stored" : SCOPES[setting.scope], setting.stored || setting.scope === "cluster" ? "info" : "")),
     h("td.number", setting.scope !== "restart" && button("Change", () => change(setting), "small", {"aria-label": `Change ${setting.name}`})));
 }
 
