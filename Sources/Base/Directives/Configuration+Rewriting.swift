@@ -45,7 +45,8 @@ extension Configuration {
         }
         if let users {
             replace(
-                "user", with: users.map { (["user"] + $0.map { Self.quoted($0) }).joined(separator: " ") })
+                "user",
+                with: users.map { (["user"] + $0.map { Self.quoted($0) }).joined(separator: " ") })
         }
         return lines.map { $0 + "\n" }.joined()
     }

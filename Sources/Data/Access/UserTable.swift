@@ -138,8 +138,8 @@ public struct UserTable: Sendable {
     private static func withoutAllDatabases(_ rule: Word) -> Word {
         let all = Array("alldbs".utf8)
         guard rule.first == UInt8(ascii: "(") else { return rule == all ? [] : rule }
-        let inner = rule.dropFirst().dropLast().split(separator: 0x20).map(Array.init)
-        return rule.prefix(1) + inner.filter { $0 != all }.line + rule.suffix(1)
+        let inner: [Word] = rule.dropFirst().dropLast().split(separator: 0x20).map(Array.init)
+        return [UInt8(ascii: "(")] + inner.filter { $0 != all }.line + [UInt8(ascii: ")")]
     }
 
     private mutating func insert(_ user: User) {

@@ -15,7 +15,8 @@ enum IncludedFiles {
             }
             return files
         } catch {
-            let base = ". A relative path begins at the working directory, \(TextFile.absolute("."))"
+            let base =
+                ". A relative path begins at the working directory, \(TextFile.absolute("."))"
             throw ValueError("\(error)" + (pattern.hasPrefix("/") ? "" : base))
         }
     }
@@ -27,6 +28,8 @@ enum IncludedFiles {
         guard [0, GLOB_NOMATCH].contains(glob(pattern, GLOB_ERR, nil, &matches)) else {
             throw currentError("read the directory of", pattern)
         }
-        return (0..<matches.gl_pathc).compactMap { matches.gl_pathv[$0].map { String(cString: $0) } }
+        return (0..<matches.gl_pathc).compactMap {
+            matches.gl_pathv[$0].map { String(cString: $0) }
+        }
     }
 }

@@ -15,7 +15,8 @@ extension Engine {
         guard let map = membership.map, map.clusterVersion >= ClusterSettings.storedSince else {
             return reply(
                 index,
-                "ERR Directives are stored only from cluster version \(ClusterSettings.storedSince)")
+                "ERR Directives are stored only from cluster version \(ClusterSettings.storedSince)"
+            )
         }
         var stored = map.settings.storedDirectives
         for at in 3..<request.count {

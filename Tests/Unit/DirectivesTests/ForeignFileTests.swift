@@ -65,7 +65,8 @@ import Testing
     }
 
     @Test func `a refusal does not quote a password`() {
-        for line in ["requirepass secret # mine", "primaryauth secret", "masterauth secret # it's"] {
+        for line in ["requirepass secret # mine", "primaryauth secret", "masterauth secret # it's"]
+        {
             #expect(!Self.refusal(of: line).contains("secret"))
         }
     }

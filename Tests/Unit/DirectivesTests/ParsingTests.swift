@@ -55,7 +55,10 @@ import Testing
 
     /// Line 2 of the file, and the complete error.
     @Test(arguments: [
-        ("portt 1", "x.conf:2: 'portt': unknown directive. Look up its spelling in skein.conf, or delete it"),
+        (
+            "portt 1",
+            "x.conf:2: 'portt': unknown directive. Look up its spelling in skein.conf, or delete it"
+        ),
         ("port", "x.conf:2: 'port': wrong number of arguments"),
         ("port 1 2", "x.conf:2: 'port 1 2': wrong number of arguments"),
         ("bind", "x.conf:2: 'bind': wrong number of arguments"),
@@ -211,7 +214,10 @@ import Testing
         (["--port"], "command line: '--port': a value is missing"),
         (["--port", "--dir", "x"], "command line: '--port': a value is missing"),
         (["--port", "x"], "command line: 'port x': argument couldn't be parsed into an integer"),
-        (["--nosuch", "x"], "command line: 'nosuch': unknown directive. Look up its spelling in skein.conf, or delete it"),
+        (
+            ["--nosuch", "x"],
+            "command line: 'nosuch': unknown directive. Look up its spelling in skein.conf, or delete it"
+        ),
         (
             ["--heartbeat-interval", "200"],
             "command line: 'heartbeat-interval 200': heartbeat-interval (200 ms) must be less than "
@@ -231,7 +237,8 @@ import Testing
             "a": "port 5000\ninclude b", "b": "timeout 7", "c": "\nport x", "d": "include d",
         ]
         func parse(_ text: String) throws(ConfigurationError) -> Configuration {
-            try Configuration.parse(file: text, name: "x.conf", include: { [($0, files[$0] ?? "")] })
+            try Configuration.parse(
+                file: text, name: "x.conf", include: { [($0, files[$0] ?? "")] })
         }
         let configuration = try parse("include a")
         #expect(configuration.port == 5000)

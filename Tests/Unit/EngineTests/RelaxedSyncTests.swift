@@ -29,6 +29,13 @@ import WAL
         cluster.nodes[node].process?.engine.mayLackEntries ?? false
     }
 
+    @Test func `no relaxed cluster is founded without a confirmation`() throws {
+        let cluster = try EngineCluster(nodes: 3, groups: 1, seed: 0) { $0.appendfsync = .everysec }
+        cluster.run(milliseconds: 3000)
+        #expect(cluster.lines.contains { $0.contains("fatal a new cluster") })
+        #expect(!cluster.lines.contains { $0.contains("bootstrap members") })
+    }
+
     // MARK: One mode for all
 
     @Test func `nodes of different modes refuse each other and say why`() throws {
