@@ -16,7 +16,7 @@ extension DumpedValue {
         }
     }
 
-    /// Those commands of `build` that restore a stream's idempotent producers and their window.
+    /// The commands of `build` that restore a stream's idempotent producers and their window.
     public func producerCommands(for key: [UInt8]) throws -> [[[UInt8]]] {
         let names = ["XCFGSET", "XIDMPRECORD"].map { Array($0.utf8) }
         var commands: [[[UInt8]]] = []
