@@ -11,7 +11,7 @@ public enum ReplicationLimits {
     /// Bytes of short replies that the deduplication table keeps for one origin. Further ones overflow.
     public static let keptBytesPerOriginMax = 4 << 20
     /// The longest reply that counts as short. A longer one overflows, or is not kept (`ReplyRetention`). A client session keeps
-    /// only short ones, and answers -ONCEDONE for the others.
+    /// only short ones, and replies -ONCEDONE for the others.
     public static let keptReplyBytesMax = 64 << 10
     /// The bounds of an entry's allowance for the overflowing replies of all origins. Beyond the allowance the oldest are dropped,
     /// and a client whose node still asks for one gets -UNCERTAIN.

@@ -21,7 +21,7 @@ import Testing
     }
 
     /// Sends commands through a follower that hears nothing from the leader meanwhile.
-    private func sendUnanswered(_ text: String, in cluster: EngineCluster) throws
+    private func sendUnheard(_ text: String, in cluster: EngineCluster) throws
         -> EngineCluster.Client
     {
         let (leader, node) = (try #require(cluster.leader()), cluster.follower())
@@ -45,7 +45,7 @@ import Testing
     {
         let cluster = try EngineCluster.formed()
         try fill(cluster)
-        let client = try sendUnanswered(pop, in: cluster)
+        let client = try sendUnheard(pop, in: cluster)
         #expect(keptBytes(cluster).count { $0 > Self.job.utf8.count } == 2)
         cluster.replace = nil
         cluster.breakWires(try #require(cluster.leader()), cluster.follower())
@@ -61,7 +61,7 @@ import Testing
     @Test func `a long reply that only repeats stored data is not kept`() throws {
         let cluster = try EngineCluster.formed()
         try fill(cluster)
-        _ = try sendUnanswered("MULTI\r\nLRANGE jobs 0 -1\r\nEXEC\r\n", in: cluster)
+        _ = try sendUnheard("MULTI\r\nLRANGE jobs 0 -1\r\nEXEC\r\n", in: cluster)
         #expect(keptBytes(cluster) == [0, 0, 0])
     }
 
@@ -70,7 +70,7 @@ import Testing
         let value = String(repeating: "v", count: 50_000)
         #expect(
             cluster.expect("+OK\r\n", to: command("SET", "k", value), try cluster.open(0)) == nil)
-        _ = try sendUnanswered(String(repeating: "GETEX k PERSIST\r\n", count: 100), in: cluster)
+        _ = try sendUnheard(String(repeating: "GETEX k PERSIST\r\n", count: 100), in: cluster)
         let beyond = 100 * 50_000 - ReplicationLimits.keptBytesPerOriginMax
         #expect(keptBytes(cluster).count { $0 >= beyond } == 2)
     }
@@ -79,7 +79,7 @@ import Testing
         let cluster = try EngineCluster.formed { $0.maxMemoryClients = .bytes(4 << 20) }
         let set = command("SET", "k", Self.job)
         #expect(cluster.expect("+OK\r\n", to: set, try cluster.open(0)) == nil)
-        let client = try sendUnanswered("", in: cluster)
+        let client = try sendUnheard("", in: cluster)
         for _ in 0..<5 {
             cluster.send(String(repeating: "GETEX k PERSIST\r\n", count: 4), client)
             cluster.run(milliseconds: 10)
@@ -93,7 +93,7 @@ import Testing
         let cluster = try EngineCluster(versions: [7...7, 7...8, 7...8])
         #expect(cluster.run(until: { cluster.isServing() }))
         try fill(cluster)
-        _ = try sendUnanswered("LPOP jobs\r\n", in: cluster)
+        _ = try sendUnheard("LPOP jobs\r\n", in: cluster)
         #expect(keptBytes(cluster) == [0, 0, 0])
     }
 }
