@@ -220,6 +220,16 @@ def test_failures(site):
     print("a killed node was red after %.1f s" % delay)
 
 
+def test_relaxed_syncs(site):
+    cluster = gateway_cluster(site, 1, "appendfsync everysec", "allow-write-loss yes")
+    assert cluster.gateways[0]("status")["relaxed_syncs"] == "everysec"
+    browser = open_browser(site, cluster.gateways[0].url)
+    browser.see("can lose writes (appendfsync everysec)", "#verdict")
+    browser.go("settings")
+    browser.see("relaxed syncs", "header .badge")
+    assert browser.errors() == []
+
+
 def test_other_sites(site):
     """A page of another origin can neither act through the gateway, nor frame the console."""
     cluster = gateway_cluster(site, 1)

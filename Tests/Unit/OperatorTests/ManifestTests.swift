@@ -73,6 +73,7 @@ struct ManifestTests {
         ("dir", "a\njoin no", #"dir "a\x0ajoin no""#), ("dir", #"a" '\"#, #"dir "a\x22 \x27\x5c""#),
         ("dir", "", #"dir """#), ("a\njoin", "no", #""a\x0ajoin" no"#),
         ("maxmemory-evict-prefixes", "a: é", #"maxmemory-evict-prefixes a: "\xc3\xa9""#),
+        ("maxmemory-evict-prefixes", "a# b:", "maxmemory-evict-prefixes \"a#\" b:"),
         ("maxmemory-evict-prefixes", "", #"maxmemory-evict-prefixes """#),
     ])
     func `a directive stays one line`(name: String, value: String, line: String) throws {
