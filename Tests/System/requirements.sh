@@ -72,7 +72,8 @@ need_previous_release() {
 }
 
 case "$1" in
-    check | mutate | sanitizers) need_to_build ;;
+    check | lint) need_to_build; need_linters ;;
+    mutate | sanitizers) need_to_build ;;
     unit) need_storage_engines; need_tests store ;;
     process | latency) need_programs skein skein-torture; need_tests store; need_redis_server; need_storage_engines; need faketime faketime ;;
     scenarios) need_programs skein-sim; workers=2 ;;
