@@ -167,5 +167,5 @@ exec_suite() {
     shift
     [ "${SKEIN_SHORT:-}" != 1 ] || set -- -m "not long and not slow" "$@"
     export PYTHONPATH="$root" PYTHONSAFEPATH=1 SKEIN_REQUIRE_ALL=1 SKEIN_SERVER="$server" SKEIN_SIM="$simulator" SKEIN_GATEWAY="$gateway"
-    $launcher "$python" -m pytest "$path" -n "$workers" "$@"
+    $launcher "$python" ${python_options:-} -m pytest "$path" -n "$workers" "$@"
 }

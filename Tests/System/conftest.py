@@ -48,12 +48,20 @@ def pytest_terminal_summary(terminalreporter):
 
 @pytest.fixture(autouse=True)
 def exclusion(request, tmp_path_factory):
-    """Implements the marker `alone` with a lock on the directory that this run's workers share."""
+    """Implements the marker `alone` with locks in a directory that this run's workers share, or that both lanes of scripts/test share.
+
+    `running` keeps the tests apart. `waiting` keeps further tests from starting while an `alone` test waits, which `flock` would allow."""
     own = tmp_path_factory.getbasetemp()
-    lock = os.open(own.parent if hasattr(request.config, "workerinput") else own, os.O_RDONLY)
-    fcntl.flock(lock, fcntl.LOCK_EX if request.node.get_closest_marker("alone") else fcntl.LOCK_SH)
-    yield
-    os.close(lock)
+    shared = os.environ.get("SKEIN_TEST_LOCKS") or (own.parent if hasattr(request.config, "workerinput") else own)
+    with open(os.path.join(shared, "waiting.lock"), "a") as waiting, open(os.path.join(shared, "running.lock"), "a") as running:
+        if request.node.get_closest_marker("alone"):
+            fcntl.flock(waiting, fcntl.LOCK_SH)
+            fcntl.flock(running, fcntl.LOCK_EX)
+        else:
+            fcntl.flock(waiting, fcntl.LOCK_EX)
+            fcntl.flock(running, fcntl.LOCK_SH)
+            fcntl.flock(waiting, fcntl.LOCK_UN)
+        yield
 
 
 @pytest.fixture

@@ -14,6 +14,10 @@ need_sources() {
 }
 need_namespaces() { need nft nftables ip iproute2 unshare util-linux pkill procps; }
 exec_in_private_network() { exec unshare --map-root-user --net sh -c 'ip link set lo up && exec "$@"' sh "$@"; }
+# need_references NAME...: installs servers from conda-forge, such as redis-7.4, now instead of during a test.
+need_references() {
+    PYTHONPATH=$root python3 -c 'import sys, Tests.System.harness.nodes as nodes; [nodes.newer_server(*name.split("-")) for name in sys.argv[1:]]' "$@"
+}
 is_short() { [ "${SKEIN_SHORT:-}" = 1 ]; }
 
 # Debian 12 and conda-forge have only etcd 3.4, so Debian 13's packages are unpacked here. Nothing is installed.
@@ -72,7 +76,8 @@ need_previous_release() {
 }
 
 case "$1" in
-    check | lint) need_to_build; need_linters ;;
+    # The suite gets only idle CPU time, and can wait for minutes during a build.
+    check | lint) need_to_build; need_linters; export SKEIN_SLOWDOWN=5 ;;
     mutate | sanitizers) need_to_build ;;
     unit) need_storage_engines; need_tests store ;;
     process | latency) need_programs skein skein-torture; need_tests store; need_redis_server; need_storage_engines; need faketime faketime ;;
@@ -86,7 +91,7 @@ case "$1" in
         is_short || [ "$1" = library ] || (need_schemathesis) ;;
     differential) need_storage_engines; case " $* " in *" --skein "* | *" --self-test "*) ;; *) need_programs ;; esac; workers=2 ;;
     budgets) need_programs; need valgrind valgrind ;;
-    fuzzing) need_programs; need_storage_engines; workers=5 ;;
+    fuzzing) need_programs; need_references redis-7.4 redis; need_storage_engines; workers=5 ;;
     applications)
         need_programs
         need_redis_cli
@@ -106,7 +111,13 @@ case "$1" in
         case "$*" in *minio*) need_programs skein-s3 && need_minio ;; esac
         workers=3 ;;
     clients) need_programs; need_redis_cli; need_redis_py; is_short || need_go_redis; workers=2 ;;
-    migration) need_programs skein; need_redis_server; need prometheus-redis-exporter prometheus-redis-exporter; (need_redis_py); workers=2 ;;
+    migration)
+        need_programs skein
+        need_redis_server
+        need_references redis valkey
+        need prometheus-redis-exporter prometheus-redis-exporter
+        (need_redis_py)
+        workers=2 ;;
     regions) need_programs skein; need redis-benchmark redis-tools ip iproute2 setpriv util-linux openssl openssl; workers=4 ;;
     s3) need_programs skein skein-s3; need_minio; need openssl openssl; workers=4 ;;
     security)

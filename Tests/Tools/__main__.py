@@ -6,7 +6,7 @@ import sys
 # A module is imported only when it runs, because some need packages from PyPI.
 TOOLS = {
     "check": "Tools.check", "coverage": "Tools.coverage", "differential": "Tools.differential.main", "fuzz": "Tools.fuzz.main",
-    "lint": "Tools.lint", "mutate": "Tools.mutate", "soak": "Tools.soak.main", "torture": "Tools.torture",
+    "lint": "Tools.lint", "mutate": "Tools.mutate", "soak": "Tools.soak.main", "subreaper": "Tools.subreaper", "torture": "Tools.torture",
     "pictures": "System.console.pictures", "record-formats": "System.formats.test_formats", "render": "System.deployment.test_lint",
     "serve-kubernetes": "System.kubernetes.launch",
 }

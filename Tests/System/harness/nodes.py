@@ -4,6 +4,7 @@ import collections
 import contextlib
 import fcntl
 import functools
+import itertools
 import os
 import random
 import shutil
@@ -16,6 +17,8 @@ import time
 from . import ROOT, SERVER, ConnectionLost
 from .resp import call
 
+# The gateway's and the client library's tests take ports from 20000 to 23999 and from 30000 on, without a reservation.
+BLOCKS = range(14001, 19900, 20)
 # The latest blocks of ports that this process has taken. A socket in the abstract namespace reserves each against other
 # threads and processes, from before a server has bound its ports until after any restart.
 reservations = collections.deque(maxlen=200)
@@ -24,7 +27,8 @@ reservations = collections.deque(maxlen=200)
 def free_base_port(nodes):
     """The first of `nodes` consecutive free ports whose cluster ports (+ 10000) are free, too. All lie below the ports that
     the kernel gives to outgoing connections."""
-    for base in random.SystemRandom().sample(range(10001, 19900, 20), 495):
+    # A port stays in TIME_WAIT for a minute after a test. Not every program can bind it then, so it is the second choice.
+    for reuses, base in itertools.product((False, True), random.SystemRandom().sample(BLOCKS, len(BLOCKS))):
         try:
             with contextlib.ExitStack() as failure:
                 blocks = [failure.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(0, nodes, 20)]
@@ -32,6 +36,7 @@ def free_base_port(nodes):
                     block.bind("\0skein-test-ports-%d" % (base + 20 * number))
                 for port in [base + i for i in range(nodes)] + [base + 10000 + i for i in range(nodes)]:
                     with socket.socket() as probe:
+                        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, reuses)
                         probe.bind(("127.0.0.1", port))
                 failure.pop_all()
         except OSError:

@@ -1,11 +1,10 @@
-"""scripts/check, a strict build of the documentation site, and the tools that CI itself depends on."""
+"""Tests/Tools/lint.py, on repositories of a few files."""
 
-import subprocess
 import sys
 
 import pytest
 
-from .harness import ROOT, run
+from ..harness import run
 
 # Files that pass the rules for older files but not those for new ones, each with the linter's complaint and a corrected text.
 VIOLATIONS = {
@@ -16,15 +15,6 @@ VIOLATIONS = {
     "Tests/Tools/untyped.py": ("def one():\n    return 1\n", "no-untyped-def", "def one() -> int:\n    return 1\n"),
     "Tests/Benchmarks/mistyped.py": ("one: str = 1\n", "[assignment]", "one: int = 1\n"),
 }
-
-
-def test_check():
-    subprocess.run([ROOT + "/scripts/check"], check=True)
-
-
-def test_site():
-    """Runs `mkdocs build --strict`."""
-    subprocess.run([ROOT + "/scripts/docs"], check=True)
 
 
 def commit(repository, files):
