@@ -1,3 +1,5 @@
+"""How long other clients wait beside large values and slow pipelines."""
+
 import pytest
 
 from Tests.Benchmarks import pipelines

@@ -1,3 +1,5 @@
+"""The Swift client library, in isolation and against a real cluster."""
+
 from .harness.swift import NIO, run_swift_tests
 
 

@@ -1,3 +1,5 @@
+"""The release binary under kill -9, full disks, damaged files and bad input; half a minute of torture; the unit tests that use a real clock."""
+
 from .harness.swift import STORE, TIMED, run_swift_tests
 
 

@@ -213,7 +213,7 @@ def main():
         check_prose(path, text)
         if path.startswith(targets["Skein"].folder + "/") and path.endswith(".swift"):
             check_throws(path, text)
-        if path == "README.md" or path.startswith("docs/") and path.endswith(".md"):
+        if path == "README.md" or path.startswith(("docs/", "Tests/")) and path.endswith(".md"):
             check_links(path, text)
         if path.endswith("/Placeholder.swift"):
             problem("%s: an empty target" % path)

@@ -3,7 +3,7 @@
 A mutation is a patch in Tests/Simulation/Mutations. The lines above its first `---` say what it is:
 
     What: one sentence, in words of the rule that it breaks
-    Covers: S4c S9 effect:io ...   (optional: scenarios of the list in docs/developing/testing.md, fields of RaftEffects)
+    Covers: S4c S9 effect:io ...   (optional: known Raft bugs of Tests/Simulation/README.md, fields of RaftEffects)
     Try: 1 --scenario NAME ...     (optional: arguments of the simulator that are played before all else)
     Test: PATTERN                  (for what the simulator does not run: the ArchiveTests or EngineTests that must fail)
 

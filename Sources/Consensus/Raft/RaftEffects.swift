@@ -1,5 +1,5 @@
 /// One durable operation. All operations of a group form one ordered stream (S10 in
-/// `docs/developing/testing.md`), and a recovered log is always a prefix of that stream.
+/// `Tests/Simulation/README.md`), and a recovered log is always a prefix of that stream.
 public enum RaftIO: Equatable, Sendable {
     /// Term and vote, together.
     case hardState(term: Term, vote: NodeID?)

@@ -4,7 +4,7 @@ internal import Raft
 
 @testable import Simulator
 
-/// Progress: S12, S13 and S17 of `docs/developing/testing.md`.
+/// Progress: S12, S13 and S17 of `Tests/Simulation/README.md`.
 extension Scenario {
     static let livenessScenarios: [Scenario] = [
         Scenario(

@@ -4,7 +4,7 @@ internal import Settings
 
 @testable import Simulator
 
-/// Features against events: the table in `docs/developing/testing.md`. Clients use all features at once, as in a random run, while one
+/// Features against events: the table in `Tests/README.md`. Clients use all features at once, as in a random run, while one
 /// kind of event happens for certain. The workloads and the checkers judge the result.
 extension Scenario {
     static let pairScenarios: [Scenario] =

@@ -5,7 +5,7 @@ internal import RESP
 
 @testable import Simulator
 
-/// Linearizable reads: S1 to S4 of `docs/developing/testing.md`.
+/// Linearizable reads: S1 to S4 of `Tests/Simulation/README.md`.
 extension Scenario {
     static let readScenarios: [Scenario] = [
         Scenario(

@@ -1,4 +1,8 @@
-"""Random operations agree with the model, and replicas with each other, through restarts, splits, merges and tiering."""
+"""Random operations agree with the model, and replicas with each other, through restarts, splits, merges and tiering.
+
+The model predicts each reply, and each whole document is compared with the model after every ten operations on it. Aborted scripts, COPY and
+snapshots are mixed in. After each restart, split and merge, all replicas write a snapshot at one log index, and the checksums must be equal.
+"""
 
 from ..harness import wait
 from ..harness.marks import slow

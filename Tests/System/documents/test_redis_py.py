@@ -1,4 +1,9 @@
-"""redis-py's own tests of JSON and Bloom filters, synchronous and with asyncio, through a follower of three nodes."""
+"""redis-py's own tests of JSON and Bloom filters, synchronous and with asyncio, through a follower of three nodes.
+
+They come from redis-py's source distribution, and include those that ask for a newer server. The number of tests with each outcome is fixed.
+Tests of cuckoo filters, count-min sketches, top-k and t-digest are excluded. A test that mixes Bloom filters with these types must pass its
+first BF.* commands, and stop at an unknown CF.* command.
+"""
 
 import collections
 import glob

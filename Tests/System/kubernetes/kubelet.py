@@ -1,4 +1,13 @@
-"""One process that is the kubelet of all nodes, with their storage driver, proxy and DNS. It knows nothing of the operator."""
+"""One process that is the kubelet of all nodes, with their storage driver, proxy and DNS. It knows nothing of the operator.
+
+It emulates six nodes in three zones:
+
+- Containers have private mounts and process ids, no privileges and a read-only root. There are init containers, probes, preStop hooks, grace
+  periods, restarts, `kubectl exec` and `kubectl logs`.
+- Each pod gets a new address, Services are nftables rules, and a DNS server knows their names.
+- Volume claims are directories that belong to a zone, with `fsGroup` and expansion.
+- The files of Secrets, ConfigMaps and the downward API are swapped atomically within a second of a change, or when a test allows it.
+"""
 
 import itertools
 import json

@@ -1,4 +1,4 @@
-"""Imports, exports and backups against the events of the table in docs/developing/testing.md that no other test has."""
+"""Imports, exports and backups against the events of the table in Tests/README.md that no other test has."""
 
 import os
 import threading

@@ -1,5 +1,8 @@
 """Pairs of a write and a query through different nodes, while nodes are killed and groups split, merge and move. A query may fail with an
-error that asks for a retry, but may never miss, double or resurrect a document."""
+error that asks for a retry, but may never miss, double or resurrect a document.
+
+Each writer owns a set of documents, so it knows which versions a query may return. A fourth node is the destination of replica moves.
+"""
 
 import collections
 import concurrent.futures

@@ -1,6 +1,14 @@
 """Fuzzes the parsers of JSON documents and Bloom filters with libFuzzer and AddressSanitizer.
 
 The corpus, the log and failing inputs of each target stay in .build/fuzz/TARGET, and the next run continues from there.
+
+A run fails on a crash, a leak, an allocation of 256 MB, or an input that takes ten seconds. The targets check more:
+
+    text, cbor          Printing, parsing and storing a document produce an equal value.
+    path                The matches and the charged work do not depend on how the document is stored. Each location leads to its match.
+    image               Any head or page of a document that a snapshot accepts can be read. References between pages are not followed.
+    loadchunk, restore  An error changes nothing, filters have no false negatives, and DUMP and RESTORE preserve the value.
+    commands            The same for up to twelve JSON.* and BF.* commands.
 """
 
 import argparse
@@ -44,7 +52,7 @@ def fuzz(program, target, seconds):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="scripts/test fuzz", description=__doc__)
+    parser = argparse.ArgumentParser(prog="scripts/test fuzz", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("target", nargs="?", choices=SEEDS, help="default: all")
     parser.add_argument("--minutes", type=float, default=1, help="for each target (default: 1)")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="targets at a time (default: one per core)")

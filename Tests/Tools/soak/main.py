@@ -1,6 +1,20 @@
 """Runs a cluster with TLS, encryption at rest, users, tiering, the archive, etcd tenants and indexes under kills, restarts, partitions,
 frozen processes, slow disks, growth, shrinking, splits and merges. It fails on an anomaly, a crash, or memory, disk or file descriptors
-that grow in the second half. SIGTERM ends it early, with a verdict."""
+that grow in the second half. SIGTERM ends it early, with a verdict.
+
+The cluster follows the production checklist, and grows from three nodes to five and back. It needs root or unprivileged namespaces.
+
+- `skein verify` checks the histories repeatedly, and query results are compared with a model.
+- Each cold value, document and etcd key is read before it is overwritten, at the end, and after a restore from the archive.
+- The nodes' logs and exit codes show diverging replicas and crashes. A request or a cluster change is stuck after five minutes.
+- A run of an hour or more also fails if a fault or a feature never occurred, or if a resource leaks.
+
+A leak is growth of the 90th percentile from the third quarter to the last: of memory by more than 5% and 8 MB, of disk usage by more than 10%
+and 32 MB, or of file descriptors by more than 8. One node is never restarted, so that leaks can accumulate. The archiver's memory is sampled
+between its verifications, because a verification holds a whole group.
+
+--sabotage deletes keys, kills processes and leaks resources on purpose, to confirm that the checks work.
+"""
 
 import argparse
 import contextlib
@@ -139,7 +153,7 @@ class Soak:
 
 
 def parse_options():
-    parser = argparse.ArgumentParser(prog="scripts/test soak", description=__doc__)
+    parser = argparse.ArgumentParser(prog="scripts/test soak", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=120, metavar="N", help="how long the faults go on (120)")
     parser.add_argument("--sabotage", action="store_true", help="delete keys, kill processes and leak behind the test's back: it must fail")
     parser.add_argument("--keep", action="store_true", help="keep the logs and samples of a run that passes, too")
