@@ -114,7 +114,6 @@ def test_watch_on_untouched_keys_beside_heavy_writes(site):
     assert noise.process.poll() is None
 
 
-@slow
 def test_plain_transfers_keep_their_sum_through_kills(site):
     def transfer():
         with contextlib.suppress(*GONE):

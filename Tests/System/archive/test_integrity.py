@@ -11,7 +11,6 @@ import subprocess
 import time
 
 from ..harness import TOOL, nodes, wait
-from ..harness.marks import slow
 from .load import Load, add_other_state, check_other_state, regroup
 from .support import AUXILIARY, archiver_host, children, destroy, helpers, settled_names, time_of, wait_until_archived
 
@@ -63,7 +62,6 @@ def test_damaged_objects(site):
     print(damage_objects(site))
 
 
-@slow
 def test_damaged_encrypted_objects(site):
     print(damage_objects(site, new_key(site)))
 

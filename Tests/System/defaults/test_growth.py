@@ -91,7 +91,6 @@ def is_on_live_nodes(members, megabytes):
     return sum(map(used_bytes, members)) > 5.9 * megabytes * MEGABYTE
 
 
-@slow
 def test_repair_evicts_nothing(site):
     members, count = cache_without_a_node(site, 17.5)
     client = members[0].client()
@@ -110,7 +109,6 @@ def test_repair_waits_for_memory(site):
     assert key_count(members[0].client()) == count
 
 
-@slow
 @alone
 def test_bulk_load(site):
     """So many connections that their queue is seconds long."""

@@ -61,7 +61,6 @@ def test_frozen_node_drops_abandoned_writes(site, threads):
     assert [call(leader.port, "GET", key) for key in "abc"] == [b"$new", b"$new", b"$late"]
 
 
-@slow
 def test_sidekiq_loses_no_job(site):
     leader, frozen, other = leader_first(site.cluster(3))
     for node in frozen, other:

@@ -9,7 +9,7 @@ import pytest
 
 from ..harness import ROOT, SERVER, TOOL, nodes, run, wait
 from ..harness.keys import Load, contents, fill, wait_until_equal
-from ..harness.marks import slow, with_references
+from ..harness.marks import with_references
 from ..harness.resp import Error
 
 ALL = "redis7", "redis8", "valkey9"
@@ -289,7 +289,6 @@ def test_lost_backlog(site):
     assert site.client(skein.base)("SET mine 1") == "OK"
 
 
-@slow
 def test_cluster(site):
     sources = [site.redis("redis7", "--cluster-enabled", "yes", "--cluster-port", str(nodes.free_port())) for _ in range(2)]
     clients, skein = [site.client(source.port) for source in sources], site.skein(1, "initial-groups 2")
