@@ -2,6 +2,9 @@
 ///
 /// It holds large state such as sessions and replicas. `Array` cannot hold noncopyable values, and
 /// an array of class references costs reference counting on each access.
+///
+/// `UniqueArray` cannot replace it, because the tables of sessions and links build their own accessors on the addresses of its
+/// elements.
 @safe
 public struct Slab<Element: ~Copyable>: ~Copyable {
     @usableFromInline var base: UnsafeMutablePointer<Element>?

@@ -2,6 +2,8 @@
 // differ. If even those are too many, as for ACL LOAD, a series of changes collects them in a draft, and the last one puts the
 // draft in force. Each change of a series is a compare-and-set on the version that the one before it has produced. So no other
 // change can come between them, and the users never change in part. Any other change discards the draft of an abandoned series.
+//
+// Compressing the users would not do: the password digests of 1,000 users alone are 32,000 incompressible bytes.
 
 internal import Bytes
 

@@ -12,6 +12,7 @@
 /// 3. Forming the sets again from their result changes nothing.
 ///
 /// Each placement policy has sets of its own. Only those of the cluster's policy are logged; the others start from them.
+/// A change of the nodes may therefore move more of an override's data than necessary.
 public struct Copysets: Sendable {
     /// Nodes that hold groups together.
     public struct ReplicaSet: Equatable, Sendable {

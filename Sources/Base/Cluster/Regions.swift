@@ -4,6 +4,8 @@ public import Slots
 ///
 /// Commands that would make a policy impossible are refused. It can become so anyway, by a restart with another label or
 /// the removal of dead nodes, so the planner copes with any policy (`RegionRules`).
+///
+/// `survive zone` without a `leader-region` is never refused, because it is the way back from any other policy.
 extension ClusterMap {
     /// The distinct `region` labels of the nodes that are not leaving, sorted.
     public var regions: [String] { Set(staying.map(\.region)).subtracting([""]).sorted() }

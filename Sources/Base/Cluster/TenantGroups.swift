@@ -8,6 +8,8 @@ public import Slots
 /// transaction can lock a tenant, so the old group need not be closed first.
 ///
 /// A tenant group moves like any other, but is never split, merged or dropped. There are about 128 at most.
+///
+/// A group for each tenant would put the tenants' names into the map, and leave the number of groups unbounded.
 extension ClusterMap {
     /// The cluster version that introduced them.
     public static let tenantGroupsSince: UInt32 = 7

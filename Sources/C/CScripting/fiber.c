@@ -60,6 +60,8 @@ static void has_entered(struct fiber *fiber) { (void)fiber; }
 
 // Each switch is setjmp and longjmp, which take no system call; swapcontext takes two. Only the first one needs a
 // context. QEMU's coroutines work in the same way.
+//
+// Lua's coroutines would not do: they cannot yield from inside pcall, table.sort or a pattern match.
 void fiber_enter(struct fiber *fiber) {
     if (_setjmp(fiber->outside) != 0) return;
     if (fiber->is_started) _longjmp(fiber->inside, 1);

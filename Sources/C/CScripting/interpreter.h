@@ -10,6 +10,9 @@
 //    memory-safe are guarded or left out (`standard.c`).
 //
 // Code on the fiber may call only those C functions that take no lock, or must disable preemption around them.
+//
+// `cjson`, `cmsgpack`, `struct` and `bit` are our own, because Debian's builds either exit the process when memory runs out, or
+// are affected by CVE-2024-31449.
 #pragma once
 
 #include "CScripting.h"

@@ -7,6 +7,9 @@
 // same way.
 //
 // The timer runs only while scripts do, and never wakes an idle thread.
+//
+// Rejected: charging in each library function, which would need our own pattern matcher and sort, and still miss slow
+// instructions. The simulator has no timer, so there only the count ends a slice.
 
 #define _GNU_SOURCE
 #include "interpreter.h"

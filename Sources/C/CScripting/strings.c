@@ -8,6 +8,8 @@
 // with a single bucket, the one that our hash selects. Afterwards it reads the hash only from the string's header.
 //
 // That needs the three layouts below, which are not in Lua's headers. `skein_lua_check_runtime` verifies them.
+//
+// Lua's shared library hides the function, so it cannot be wrapped there.
 
 #include "interpreter.h"
 

@@ -13,6 +13,9 @@ struct NextBatch {
 //
 // A batch has one attempt. If that meets a lock, an error or a slow group, its jobs continue alone, so that none suffers for
 // long from the keys of another.
+//
+// A command may wait up to `batchTimeout` for a group that only others in its batch need, and for as long as they do if that
+// group fails between locking and committing.
 extension Coordinator {
     private static let batchedBytesMax = 4096
     private static let batchJobsMax = 32

@@ -7,6 +7,9 @@ internal import Cluster
 // The first job takes those that wait behind it along as a batch: their commands follow its own in one
 // transaction, and all are replied to after its commit (group commit). They are concurrent, so that is one of their
 // possible orders. If the attempt fails, the batched jobs wait again. If it was for an error or a delay, each then runs alone.
+//
+// Jobs of different nodes still run one after another. Sending them all to one node would make it run scripts for the clients of
+// others.
 extension Coordinator {
     private static let batchedMax = 63
     /// For how long keys count as contended after a conflict, and how many are remembered.

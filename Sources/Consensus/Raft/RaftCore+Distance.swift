@@ -2,6 +2,9 @@ public import Bytes
 internal import DequeModule
 
 // What the round trip to a follower means for replication. Safety depends on none of it.
+//
+// The number of appends in flight grows with the round trip, but their bytes do not. Appends have the priority of votes, so more
+// bytes would delay all groups on a slow link.
 
 extension RaftCore {
     /// The unacknowledged entries that were sent to a distant follower within the last two round

@@ -3,6 +3,8 @@ internal import CLZ4
 
 /// LZ4's block format on `ByteBuffer`. `unsafe` is for the calls into C, which stay inside the
 /// memory passed to them.
+///
+/// Not zstd: compression on one core limits the speed of a snapshot, and a smaller file is useful only until the next one.
 public enum Compression {
     /// Appends `chunk` compressed. If that would save nothing, appends nothing and returns false.
     public static func compress(_ chunk: Span<UInt8>, into bytes: inout ByteBuffer) -> Bool {

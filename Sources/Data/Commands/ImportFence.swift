@@ -6,6 +6,9 @@ internal import Store
 /// Each import has an id, a fencing token. The current one is among the cluster's settings, and only grows: when an import
 /// begins, and when it ends. Each group logs it (`EncodingLimits.importID`). An importer's commands carry their id into the
 /// log, and replicas execute them only if it is the group's. So the view of the importer's node does not matter.
+///
+/// An importer takes a new id whenever it abandons a connection, because a frozen node executes what is in its socket when it
+/// resumes. Rejected: a WATCH for every write, which would turn the whole import into cross-group transactions.
 public enum ImportFence {
     public static let idMax: UInt32 = 1 << 30 - 1
     public static let endedError: StaticString =

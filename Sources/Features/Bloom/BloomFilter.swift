@@ -6,6 +6,10 @@ extension ValueKind {
 }
 
 /// A Bloom filter as it is stored, with the same bits as RedisBloom's.
+///
+/// A filter is charged in full when it is created, but allocated page by page. Zeroing a gigabyte in one entry would cause an
+/// election, and charging by the page would let a reserved filter fail later. The default parameters are constants, because
+/// settings would have to be logged.
 struct BloomFilter: ~Copyable {
     var layout: BloomLayout
     var bitmaps = BloomBitmaps()

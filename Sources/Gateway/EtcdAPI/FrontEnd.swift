@@ -8,6 +8,9 @@ internal import Skein
 ///
 /// A call passes `Router`, which finds its method and its caller's `Session`. The method translates it into the commands of
 /// `docs/developing/etcd-commands.md`. All of that happens on one event loop.
+///
+/// The front end needs no SKEIN.ONCE: it talks only to its own node and exits with it, and the node retries commands exactly
+/// once. It connects to a port of its own, because the client port enforces `maxclients` before a connection can identify itself.
 final class FrontEnd {
     private struct Port: Hashable {
         let tenant, host: String

@@ -47,6 +47,9 @@ public enum ClusterRecoveryError: Error, Equatable, CustomStringConvertible, Sen
 /// - Groups whose members had changed: an entry that makes the new node the only member.
 /// - Data groups: a `restored` entry, at which etcd tenants raise their revisions.
 /// - Groups that were merging: see `InterruptedMerges`.
+///
+/// The new map is in a `refoundation` entry and not in a second genesis entry: of two genesis entries the first must win, and of
+/// two recoveries the last.
 public struct ClusterRecovery: ~Copyable {
     /// A report for the operator, line by line: what is kept and what may be lost.
     public var account: [String] { plan.account }

@@ -14,6 +14,8 @@ public import WAL
 /// 1. Nodes whose lists differ refuse each other, and a node that joins takes over its cluster's list.
 /// 2. A node that has executed the command loses the snapshots that hold its effect, and applies the log again. If it
 ///    cannot do that, it is refused here, and must be emptied. So no data is ever lost except that command's.
+///
+/// Rewriting the entry would make two different entries with the same index and term, which Raft would never compare again.
 public struct CommandSkip {
     /// A report for the operator, line by line.
     public private(set) var account: [String] = []

@@ -12,6 +12,9 @@ public import WAL
 /// With more nodes than `replication-factor`, no node holds all groups. So each group is taken from the directory with its
 /// newest log: the snapshot as it is, the entries after it, and those that a witness has beyond them. `ClusterRecovery` then
 /// ends these logs as it ends those of one directory.
+///
+/// Rejected: repairing each group on the node that has its last replica. That needs no large node, but the other groups would
+/// serve meanwhile, and old members that came back would still be members.
 public struct DirectoryMerge {
     private typealias Choice = ReplicaSelection.Choice
 

@@ -13,6 +13,9 @@ public import Settings
 internal import UV
 
 /// The command line of `skein-server`.
+///
+/// Unlike Redis, the server does not start without arguments: a forgotten file name would serve an empty node on the default
+/// port.
 public enum ServerCommand {
     /// The exit code when the node cannot run.
     private static let failure: Int32 = 1

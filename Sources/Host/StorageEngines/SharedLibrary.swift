@@ -2,6 +2,9 @@ internal import Glibc
 internal import Tiering
 
 /// A C library that is loaded on demand, so that a node without tiering runs without it. It is never unloaded.
+///
+/// A build needs RocksDB's header, because its C API changes between versions. SQLite's is stable, so its few prototypes are
+/// declared in Swift.
 struct SharedLibrary {
     private let handle: UnsafeMutableRawPointer
     private let name: String

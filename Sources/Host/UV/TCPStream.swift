@@ -21,6 +21,8 @@ public protocol TCPStreamOwner: AnyObject {
 ///
 /// The owner sets `owner`, starts reading, writes first with `tryWrite` and the rest with `write`,
 /// and finally closes the stream. Transport.swift describes how the bytes move.
+///
+/// The kernel sizes the socket's buffers. `SO_SNDBUF` would turn off its tuning, and has a much lower cap.
 public final class TCPStream: Handle {
     /// Receives the events; a strong reference, released by `close()`.
     public var owner: (any TCPStreamOwner)?

@@ -14,6 +14,7 @@ internal import Settings
 /// linearizable read, so its reply proves that every write acknowledged before it was sent has been seen. Local replicas are
 /// polled for that proof alone. No node keeps state for another, so there is nothing to repair after a failure: the next poll
 /// either continues at its cursor or reports a gap.
+/// The cost is that the polls keep the groups from quiescing.
 struct ChangeFollower {
     /// What has changed since the last turn.
     struct Changes {

@@ -11,6 +11,8 @@ public import Slots
 /// Clients assume that a node is either a master or a replica of one master. So a node that leads a group is a master,
 /// whatever other replicas it hosts. Any other node is shown as the replica of one master whose groups it replicates.
 /// With `redirect-to replicas`, a group has several masters, each for a part of its slots.
+///
+/// A node that is listed as a replica anywhere is a replica everywhere to redis-py, which would skip it in DBSIZE and SCAN.
 public struct ClusterTopology {
     public struct Node {
         public let number: NodeID

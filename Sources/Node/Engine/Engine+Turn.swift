@@ -23,6 +23,8 @@ internal import Tiering
 /// `memory` if the keys have changed enough. A *full turn* runs all phases, for all groups that are not quiescent. It follows any
 /// event that is not known to be harmless (`NodeContext.needsFullTurn`), any timer, and at the latest
 /// `EngineLimits.fullTurnInterval`. So a forgotten mark is only a delay, and `Engine.checkSkippedPhases` finds it.
+///
+/// A turn is never delayed to form larger batches: with a fixed number of clients, that does not lower the cost of a command.
 enum TurnPhase: UInt8 {
     /// The disk's health, the cluster clock, genesis, and whether the log can be trusted.
     case membership

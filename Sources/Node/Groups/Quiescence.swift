@@ -7,6 +7,8 @@ internal import Replication
 internal import Store
 
 /// Tracks the conditions that wake quiescent groups.
+///
+/// Each replica quiesces on its own. Heartbeats belong to pairs of nodes and not to groups, so replicas have nothing to agree on.
 struct Quiescence {
     /// Everything an idle replica reacts to, other than direct calls.
     private struct Environment: Equatable {

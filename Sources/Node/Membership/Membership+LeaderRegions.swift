@@ -19,6 +19,8 @@ struct LeaderReturn {
 
 /// Elections ignore `leader-region`; the winner hands over. That needs neither the planner nor the system group, so it
 /// also works while a repair or a move is stuck.
+///
+/// Leaders return without the backoff of `leader-priority`, which would keep them away for minutes after a few outages.
 extension Membership {
     /// Called once a second.
     mutating func considerLeaderRegions(

@@ -10,6 +10,8 @@ internal import Snapshotting
 
 /// The commands that report on a node, configure it, or change its cluster. They are rare, so this target is compiled without
 /// optimization, and the engine does not wait for it to be built.
+///
+/// The target reaches the engine's parts through `@_spi(Admin)`: reports must read everything, but the hosts must not be able to.
 public enum AdminCommands: NodeAdministration {
     public static func execute(
         _ command: NodeCommand, _ request: NodeRequest, _ index: Int, _ engine: inout Engine

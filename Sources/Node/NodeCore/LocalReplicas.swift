@@ -6,6 +6,9 @@ public import Replication
 
 /// This node's replicas: of the system group, and of the groups that the map assigns to it. `Groups` owns them, and the
 /// engine lends them to the other parts.
+///
+/// Passing commands to a local leader as values would copy each batch once more, and protocols would add an existential or a
+/// generic parameter to the path of every command.
 public typealias LocalReplicas = GroupTable<Replica>
 
 /// Which nodes hold a group, and which of them leads it, as far as this node knows.

@@ -5,6 +5,10 @@ public import Raft
 ///
 /// They are the voters of the system group. One side of a partition can have most of the nodes, while the other side has most
 /// of the voters and changes the users.
+///
+/// A node that has missed a change of the voters can mistake a minority for a majority, and only a leader proves that it has not.
+/// So without a leader, a majority counts only if it was reached without interruption, and for `EngineLimits.leaderlessTime`.
+/// Requiring a leader at all times would refuse clients during every election.
 public struct SystemQuorum {
     /// The members according to this node's replica of the system group.
     public var members = GroupMembers(voters: [])

@@ -8,6 +8,9 @@ internal import Snapshot
 ///    peer can make this node allocate.
 /// 2. Each run is compressed by itself, so a link has no state, and nothing is negotiated.
 /// 3. A run that would not shrink is sent as it is.
+///
+/// Streaming compression would do better on isolated commands, but would let one client's data influence the compressed size of
+/// more data from other clients.
 public struct FrameCompressor: ~Copyable {
     /// Shorter runs, such as acknowledgements, are not worth the attempt.
     private static let runBytesMin = 128

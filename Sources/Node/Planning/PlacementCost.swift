@@ -9,6 +9,10 @@ internal import Cluster
 /// The cost of a cluster is the sum of the squares of what each node holds. Every move lowers it, so the moves end.
 ///
 /// A replica's load is capped because memory is the harder limit: one hot group must not drive all data off its nodes.
+///
+/// Costs belong to groups, not to nodes. So a move counts from the moment it is decided, and an outdated measurement of a node
+/// cannot cause too many moves. `maxmemory` is a limit and not a weight: as a weight it would send most of the load to the large
+/// nodes, and move data whenever someone changed a limit that is far from being reached.
 struct PlacementCost {
     private(set) var count = 0
     private var bytes = 0

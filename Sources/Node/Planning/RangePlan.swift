@@ -7,6 +7,10 @@ public import Slots
 /// is merged only below half of it, going by the peaks of the last `merge-after`.
 ///
 /// The slots of each placement policy are planned apart, since each has its own replica sets.
+///
+/// While every node holds all data, a group splits only for its size: with more groups, each node would still apply every write,
+/// and in smaller batches. Groups that an operator has made merge after `merge-after`. Keeping them would leave no way to undo a
+/// large `initial-groups`, and merging them at once would undo a split before it has served its purpose.
 public struct RangePlan: Sendable {
     /// How the groups get to the replica sets.
     enum Mode: Equatable {

@@ -6,6 +6,9 @@ internal import Slots
 ///
 /// A border stays where it is, or takes an existing boundary between groups, unless a split is clearly better. Splits,
 /// moves and merges only make the chosen borders more attractive, so none of them is undone by the next.
+///
+/// Ranges are balanced by bytes, and by load only in a cluster with almost no data. Keys are hashed, so only hot keys make the
+/// load uneven, and those change over time.
 struct Tiling {
     /// The nodes that each group belongs on.
     private(set) var homes: [UInt32: [UInt16]] = [:]

@@ -1,6 +1,9 @@
 internal import Bytes
 
 /// A token bucket for the bytes of snapshots and old log entries that a node sends for replica moves (`replica-move-rate`).
+///
+/// The sender throttles, because it knows whether a group has its full redundancy. Repairs are exempt: a limit would only extend
+/// the time in which another failure loses data.
 struct MoveBudget {
     /// Unused time counts up to this. It spans two refills, so that a late one loses nothing.
     private static let burstMilliseconds = 200

@@ -13,6 +13,8 @@ internal import Snapshot
 ///
 /// Invariant: once `mayDelayStart` is false, it stays false. The node is not ready before, so no client that a load balancer has
 /// sent here gets -LOADING.
+///
+/// Elections ignore whether a node is loading, because its log may be the only complete one.
 public struct Replays {
     private struct Replay {
         let group: GroupID

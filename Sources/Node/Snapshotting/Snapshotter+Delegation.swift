@@ -21,6 +21,8 @@ internal import Snapshot
 /// 2. The delegate acts only in the leader's term, and only while the leader renews its request.
 /// 3. Whatever goes wrong, the leader sends its own snapshot. The receiver prefers that one.
 /// 4. `installed` acknowledges no entry: it only tells the leader where to probe.
+///
+/// Only one delegate is asked. Trying each replica in the region could multiply the time without full redundancy.
 extension Snapshotter {
     public mutating func receive(
         _ frame: DelegationFrame, of group: GroupID, from peer: NodeID,

@@ -27,6 +27,9 @@ internal import Store
 /// Pieces have the link's lowest priority, so they delay neither consensus nor clients. If the link
 /// breaks, the transfer ends. When it starts again, the follower says how much it has. Transfers that only move a
 /// replica share the node's `MoveBudget`.
+///
+/// A follower that is far behind gets a snapshot even if the WAL has its entries. An index of each group's records would make
+/// reading them cheap, but would cost memory for each entry and a disk read for each record.
 extension Snapshotter {
     /// How long to wait before resending a snapshot to a follower that had no space for it.
     static let snapshotRetryTime = Interval.seconds(10)

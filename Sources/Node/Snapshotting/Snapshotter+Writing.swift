@@ -20,6 +20,9 @@ internal import Tiering
 /// Otherwise two of three replicas might be busy at once, and commands would have to wait for one
 /// of them. The permit is a lease that its holder renews while it writes. So it also ends if the holder
 /// is removed, restarts or cannot begin, and if its message is lost.
+///
+/// Rejected: a schedule that each replica derives from log positions, because the schedules would align again after restarts.
+/// After a leader change two replicas may write at once, which is harmless.
 extension Snapshotter {
     /// Handles the result of one of the outbox's snapshot commands. Returns the group whose load it has completed, if any.
     public mutating func handleEvent(

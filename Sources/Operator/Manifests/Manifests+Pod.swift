@@ -1,6 +1,8 @@
 // The one definition of a node's pod. conf/helm/skein/pod.json is generated from `basicPod`, and conf/docker/skein-pod
 // runs inside it. That script comes with the nodes' image, which may be older than the operator: add to the mounts and
 // variables, but do not rename them.
+//
+// Defining the pod in the chart would need Helm's template engine in the operator.
 
 public import JSONCoding
 internal import Reconciliation

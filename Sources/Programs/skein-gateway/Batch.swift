@@ -3,6 +3,9 @@ import Hummingbird
 import Skein
 
 /// Many operations in one request.
+///
+/// Operations on one key wait for each other, because a pipeline can lose its order when a node fails and a part of it is sent
+/// again.
 extension Routes {
     private struct Batch: Decodable { var operations: [Operation] }
 

@@ -29,6 +29,8 @@ struct TokenOptions: ParsableArguments {
 }
 
 /// Verifies JSON Web Tokens, following RFC 8725: one fixed algorithm, and issuer, audience and expiry are all required.
+///
+/// Rejected: JWTKit. Its parser can crash the process, and it adds a second copy of BoringSSL to the build.
 struct Tokens: Sendable {
     /// A token whose signature and claims were accepted.
     struct Verified {

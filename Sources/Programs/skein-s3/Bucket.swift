@@ -2,6 +2,8 @@ internal import FoundationEssentials
 internal import ObjectStorage
 
 /// The objects below a prefix of an S3 bucket.
+///
+/// Requests are signed without an SDK, which would be the project's largest dependency, for five calls.
 struct Bucket: ObjectStore {
     private static let pagesMax = 20_000
 

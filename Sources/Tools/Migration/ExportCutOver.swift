@@ -12,6 +12,9 @@ internal import ToolSupport
 /// error. There is no moment in which both sides take writes.
 ///
 /// It holds an importer's id (`ImportFence`), so that of two cut-overs at once, neither reopens the cluster behind the other.
+///
+/// All keys are compared while the writes are stopped. Comparing them earlier would shorten the pause, but leave the latest
+/// changes unchecked.
 struct ExportCutOver {
     private typealias Refusal = ImportTarget.Refusal
 

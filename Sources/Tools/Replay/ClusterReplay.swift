@@ -17,6 +17,9 @@ public import Tiering
 ///
 /// Functions throw `ArchiveError`, or what the source or the tier throws. After an error the replay is unusable, except
 /// that `advance` may be repeated if the source has failed.
+///
+/// A restore writes the rebuilt states as snapshots. Writing the entries to a WAL would be faster, but the node would replay days
+/// of log at its start, and find damage only then.
 public final class ClusterReplay {
     /// Records the keys that entries change, in all groups.
     public var journal: DirtyKeyJournal?

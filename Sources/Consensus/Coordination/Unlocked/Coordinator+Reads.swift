@@ -17,6 +17,7 @@ internal import Replication
 // Blocking commands begin the same way, at the leaders. If they find nothing, they wait (`WaitingLines`). BLPOP and the
 // like then pop from the first key that has an element with an ordinary write, and so never lock anything. Their keys are
 // not examined at one moment: a push to an earlier key that is concurrent with the command may be overtaken.
+// Pops are not validated, because a busy queue changes between any two rounds, and its workers would always fall back to locks.
 extension Coordinator {
     static let unlockedAttemptsMax = 3
 

@@ -96,6 +96,8 @@ public struct AffinityWindow {
 ///
 /// A command that is not sampled costs an increment and a comparison. The stride follows the rate of the last window, and
 /// doubles whenever that gives too many samples. So a follower, which nobody asks, soon samples next to nothing.
+///
+/// Reads do not count. Cross-group reads take no locks, so they are no reason to avoid a split.
 struct AffinitySampler {
     private static let samplesPerWindow = 512
     private static let strideMax = 1 << 20

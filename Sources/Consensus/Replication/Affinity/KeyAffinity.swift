@@ -16,6 +16,10 @@ public import Store
 ///
 /// The leader keeps the exact metrics, and logs them when they have changed notably. The logged copy is replicated state:
 /// it survives leader changes, moves, splits, merges and restarts.
+///
+/// Unlike sizes and loads, affinity cannot be measured again at any time: after a restart of all nodes, a group would split
+/// before its queue's clients had reconnected. Rejected: a moving average over time, which forgets a queue overnight; and one
+/// over commands, which is slow to notice a queue after a bulk load.
 public struct KeyAffinity: Equatable {
     private static let boundaries = HashSlot.count / HashSlot.perBlock
     /// One cross-group command is as bad as so many others are good.

@@ -11,6 +11,7 @@ internal import Tiering
 ///
 /// Nothing waits twice. A value that has left memory again by then, or that an earlier entry has moved to another key,
 /// is loaded by the command itself.
+/// Waiting again could go on for ever, and pinning the values would leave memory unbounded.
 struct LoadAhead {
     /// The values of the entries up to here were requested.
     private var scanned: LogIndex = 0

@@ -5,6 +5,8 @@ internal import Slots
 internal import Store
 
 /// Forms a leader's entries, and tracks those in flight. Every entry of the group goes through `propose`.
+///
+/// A new entry may follow one that is still uncommitted. With only one entry in flight, many groups handle fewer writes.
 public struct Proposer: ~Copyable {
     /// Commands that wait for the next entry.
     struct Pending: ~Copyable {

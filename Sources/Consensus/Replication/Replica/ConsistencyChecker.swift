@@ -8,6 +8,9 @@ internal import Store
 /// compute a digest of some slots and send it to the leader. A replica that disagrees with the majority is stopped and rebuilt
 /// from the others. This finds what no checksum can: a bit that flipped in memory, or two versions of this program that
 /// execute a command differently.
+///
+/// All groups of a node share one budget of keys, or the cost would grow with every split. A check is also limited in bytes,
+/// because large values would block the loop.
 public struct ConsistencyChecker {
     private struct Pending {
         var index: LogIndex

@@ -8,6 +8,8 @@ internal import RESP
 /// The commands run in order on the leader's own keyspace, as a speculative execution (`Keyspace.beginSpeculation`). Scripts
 /// leave a `ScriptRun` in the log, all others are logged as they came. A long script spans several
 /// turns; nothing else touches the state meanwhile.
+///
+/// A cold value that a script has not declared is loaded with a blocking read. Suspending the script would still block its group.
 struct ScriptBatch: ~Copyable {
     let time: LogTime
     /// When the oldest command was queued.

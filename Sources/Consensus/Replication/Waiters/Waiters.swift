@@ -14,6 +14,10 @@ internal import Raft
 /// node never returns. For the same reason, an element is first offered to the client's node (`Waiters+Offers.swift`).
 ///
 /// Nothing here iterates over a dictionary: the order would differ between runs.
+///
+/// A timeout is confirmed like a linearizable read. Otherwise a deposed leader could report a list as empty long after others
+/// have filled it. Waiters are ordered by their arrival minus the age that their node reports, so a delay on a link can let a
+/// client of another node move ahead.
 struct Waiters: ~Copyable {
     /// The order of service: who has waited longer comes first.
     struct Priority: Comparable {

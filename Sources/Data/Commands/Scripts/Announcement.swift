@@ -11,6 +11,9 @@ public typealias ReceiverCount =
 ///     0 | u32 bytes up to the reply | `CallReport` | (place | u8 kind of the topic | channel | text) ... | reply
 ///
 /// So they arrive after the commit, in the order of the log, and once. No reply begins with 0.
+///
+/// If every node published the messages to its own subscribers, they could overtake the client's other messages, or be repeated
+/// after a restart. The cost is that they are lost with the reply if the client's node crashes.
 public struct Announcement: ~Escapable {
     /// The position of the script in its transaction.
     public let place: Int

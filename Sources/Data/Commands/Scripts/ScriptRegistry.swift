@@ -8,6 +8,9 @@ public import Store
 /// SCRIPT LOAD and FUNCTION LOAD put theirs into every group. EVAL leaves its script in the group that
 /// ran it; of those, only the newest `evaluatedMax` stay, as in Redis 7.4. A client whose script is gone
 /// gets NOSCRIPT, and sends the script again.
+///
+/// A group that lacks a script first asks the other groups. A cache on the client's node would serve only that node's
+/// connections, and SCRIPT FLUSH would have to reach every node.
 public struct ScriptRegistry: StatePart {
     private struct Script {
         var body: [UInt8]

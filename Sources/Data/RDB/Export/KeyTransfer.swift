@@ -8,6 +8,9 @@ internal import Store
 /// Streams and documents travel as state, because no sequence of commands reaches every state of a stream: as a `ValueImage`
 /// if the receiver trusts the sender, and otherwise as a payload of RESTORE, which it validates. Strings, collections and
 /// filters consist of their elements, and `ReplicaUpdate` sends those.
+///
+/// A `ValueImage` is validated entry by entry and not as a whole, so a forged one could crash every replica. It would not suit
+/// the other types: the order of elements depends on the cluster's hash seed, and one item changes seven pages of a filter.
 public final class KeyTransfer {
     /// How much of a large value and of its edits the receiver has. It is void unless all commands were executed.
     public struct Position {

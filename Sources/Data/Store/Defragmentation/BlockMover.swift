@@ -11,6 +11,9 @@ internal import Bytes
 /// The blocks that were moved away are held, too, or they would be offered next. That takes no new memory: these were holes.
 ///
 /// Invariant: every held block is in the list of its lot, which is linked through the blocks' first words.
+///
+/// Rejected: a heap for each group, which would not survive a split; and an allocator that reports how full its pages are, as
+/// Redis uses, which would change the size and speed of every allocation.
 @safe
 struct BlockMover: ~Copyable {
     private static let regionBits: UInt = 18

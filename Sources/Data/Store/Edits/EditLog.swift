@@ -8,6 +8,9 @@ internal import Bytes
 ///
 /// Invariant: while a log is open, it has every change of the value that is not speculative. So each function that changes a
 /// value in place calls `record` or closes the logs.
+///
+/// Rejected: a frozen copy of the value, which would double its memory if it were rewritten meanwhile. The cost is that a new
+/// leader sends each large value again.
 public final class EditLog {
     fileprivate let id: UInt64
     let keepsOldValues: Bool

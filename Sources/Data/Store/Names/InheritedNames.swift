@@ -5,6 +5,8 @@ internal import Bytes
 /// The index is ordered by name and not by slot, so it cannot be cut. Instead both parts keep it unchanged, begin new ones,
 /// and move their own names over in slices (`Database.adoptNames`). Meanwhile a key's name is in the new index, or in the
 /// rest of an inherited one, or in both. An inherited one also has names of keys that are gone or in the other part.
+///
+/// Rejected: an index for each block of slots. A split would only move pointers, but every listing would merge 128 indexes.
 struct InheritedNames {
     private final class Shared {
         var index: NameIndex

@@ -51,6 +51,9 @@ private enum ProducerTable: UInt64 {
 
 /// Idempotent producers are in `records`, behind the groups. A stream with the default window has no such record until it has a
 /// producer. Whether a message has expired depends only on the date in the log, not on when `sweep` removes it.
+///
+/// XADD frees the expired ids, so there is no index of such streams to split and merge. The cost is that a stream which is no
+/// longer written keeps its last window of ids.
 extension StreamTrees {
     /// Of the record with `StreamIdempotence`. The tables follow it.
     fileprivate static let idempotencePrefix: UInt64 = 1 << 63

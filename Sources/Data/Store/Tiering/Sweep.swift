@@ -3,6 +3,9 @@ internal import Tiering
 
 /// One turn's share of moving values out of memory, by the generalized CLOCK algorithm (Smith, 1978): each use of a key
 /// raises a small counter, and a hand goes round the keys, lowers the counters, and takes the values that are at zero.
+///
+/// Sampling, as for eviction, would mostly find keys that are already cold. Values also move during speculative execution: if
+/// they were pinned, one small transaction could fill the memory of every replica.
 public struct Sweep {
     /// Heap bytes that are still to be freed, and keys that may still be visited.
     public var bytes: Int

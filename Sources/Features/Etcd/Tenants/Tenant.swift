@@ -6,6 +6,8 @@
 // 2. The history has every change from `oldestEvent` on, and each key's value as of `compacted` and later.
 // 3. A request that throws has changed nothing, except that it may have raised the NOSPACE alarm.
 // 4. Whatever takes long (reclaiming, expiring, deleting) is done by further log entries, in `TenantTable.handle`.
+//
+// The quota and the retention belong to the tenant and are not directives: they differ between tenants, and apply needs both.
 
 internal import Bytes
 internal import Slots

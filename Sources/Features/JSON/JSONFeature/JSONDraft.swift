@@ -36,6 +36,9 @@ extension JSONCommands {
 ///
 /// Assignments are planned against the stored document, whatever its size. Only if one may depend on an earlier one is the
 /// document copied; from then on they are applied to the copy at once.
+///
+/// In a cross-group JSON.MSET, each group first tests its part, and then all write. In a single round a failure would have to
+/// abort the transaction, which would also undo the enclosing MULTI or script.
 private struct JSONDraft {
     private let key: [UInt8]
     private let workspace: JSONWorkspace

@@ -6,6 +6,9 @@ internal import JSONStore
 ///
 /// They are checked and charged against the unchanged document, so applying them cannot fail. They must be added in
 /// document order, and are applied in reverse: then no edit moves the location of one that is still to come.
+///
+/// Speculative execution could undo a failed command instead, but it cannot be nested, and scripts already use it. Only growth
+/// far beyond the size of the arguments is charged, or a cache at `maxmemory` would refuse a JSON.SET where it accepts a SET.
 struct JSONUpdate {
     typealias Match = JSONWorkspace.Match
     typealias Value = JSONWorkspace.Value

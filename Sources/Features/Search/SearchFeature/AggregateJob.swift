@@ -66,6 +66,9 @@ final class Cursor {
 }
 
 /// `FT.AGGREGATE` and `FT.CURSOR READ`.
+///
+/// Aggregations run on the client's node, so groups keep no state for clients. Reducing within the groups would send less data,
+/// but no client library runs aggregations that are large enough to need it.
 final class AggregateJob: Job {
     private let cursor: Cursor
     private let invocation: Invocation

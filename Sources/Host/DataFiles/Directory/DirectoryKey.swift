@@ -9,6 +9,9 @@ internal import UV
 ///     skein-directory-key 1 <fingerprint of the wrapping key> <wrapped key> <CRC-32C of the text before>
 ///
 /// The checksum tells damage from a wrong key. There are two equal files, because nothing can be read without one.
+///
+/// A directory is encrypted wholly or not at all. A mix would leave old plaintext behind, and make a missing key look like
+/// damage.
 public struct DirectoryKey: Sendable {
     public static let fileNames = ["directory-key", "directory-key-copy"]
     /// The first bytes of an encrypted snapshot or state copy.

@@ -11,6 +11,8 @@ internal import UV
 /// space.
 ///
 /// Any thread. A power failure may lose the file: its space is free then, which does no harm.
+///
+/// A threshold such as 95 % would not do: other programs can fill the file system, but cannot take blocks that are allocated.
 public final class DiskReserve: Sendable {
     public static let fileName = "reserve"
 

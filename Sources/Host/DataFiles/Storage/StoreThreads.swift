@@ -7,6 +7,9 @@ public import UV
 ///
 /// Each kind of work has its own threads, so that a load for a client never waits behind a snapshot's loads, and a put
 /// never waits behind a compaction.
+///
+/// A failure of the storage engine stops the node. The command that met it cannot be completed, and a restart is the only way of
+/// rebuilding the store that is exercised all the time.
 public final class StoreThreads {
     /// Threads that share a queue.
     private final class Pool: Sendable {

@@ -2,6 +2,8 @@ public import Bytes
 
 /// Decides when the loop's thread writes and syncs a batch itself, which saves two thread wake-ups. That pays only while
 /// the loop would have nothing else to do: the node has no peers, and all its clients wait for the log.
+///
+/// Rejected: polling for the log thread's result, which nearly doubles the CPU time of a lone client's SET, for little gain.
 public struct InlineSyncPolicy {
     /// With larger batches it is better to work on the next one during the sync.
     static let batchBytesMax = 32 << 10

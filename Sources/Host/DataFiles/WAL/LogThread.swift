@@ -12,6 +12,9 @@ public import WAL
 ///
 /// For a batch that opens a segment, the thread first syncs the previous segment (W2 of the
 /// format), then takes the prepared file or creates one, then writes.
+///
+/// The thread writes through the page cache. `O_DIRECT` gains a few percent with many clients, loses as much with one, and would
+/// be a second write path with its own failures. `RWF_DSYNC` is no faster than `fdatasync`.
 public final class LogThread: Sendable {
     public enum Event: Sendable, Equatable {
         /// Batches up to `written` may be acknowledged; batches up to `synced` are on stable storage

@@ -9,6 +9,9 @@ internal import UV
 /// Both threads gather messages during a turn, and hand them over in one batch at its end. The loop thread never waits
 /// for an I/O thread. Connections are named by numbers that are never reused, and each side ignores messages about a
 /// connection that it has already let go.
+///
+/// Parsing stays on the loop thread: it costs less than the kernel and TLS, and needs the session's state. So do the links to
+/// peers, which are few and have large writes.
 final class IOThread {
     private unowned let host: NodeHost
     private let commands = BatchQueue<IOCommand>()

@@ -25,6 +25,7 @@ struct LivenessSettings: Sendable {
 
 /// Runs the liveness exchange on its own thread and loop, so that neither a long command nor a full
 /// socket of the main loop delays it.
+/// It has TCP connections of its own to the cluster port. UDP would need another rule in every firewall.
 final class LivenessThread {
     enum Command: Sendable {
         /// A connection that a peer opened, after its greeting.

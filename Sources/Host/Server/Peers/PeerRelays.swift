@@ -8,6 +8,9 @@ internal import UV
 /// The bytes are not looked at: the two ends exchange their hellos and check each other as on a direct connection. Masking a
 /// partial partition below the protocol follows Alfatafta et al., "Toward a Generic Fault Tolerance Technique for Partial
 /// Network Partitioning", OSDI 2020.
+///
+/// Forwarding only commands would leave the node's replicas stale, its blocked clients unserved and its subscribers without
+/// messages. The simulator has no relays, so it tests what happens before one is found.
 final class PeerRelays {
     private unowned let host: NodeHost
     private let bind: BindAddresses

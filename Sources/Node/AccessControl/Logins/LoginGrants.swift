@@ -3,6 +3,9 @@ public import Bytes
 internal import Cryptography
 
 /// Short-lived passwords, with which a program that a gateway runs authenticates as that gateway's caller.
+///
+/// Rejected: a cluster-wide credential, which would need a cluster secret, and would open every node to whoever can read one
+/// gateway's environment.
 public struct LoginGrants {
     private struct Grant {
         let user, password: Word

@@ -9,6 +9,8 @@ internal import Settings
 
 /// Which node runs the archiver, and which a standby's follower. The cluster's settings may name one. If they do not, or if
 /// that node is silent, the system group's leader does. A host whose process fails names the next node.
+///
+/// Handing over the system group's leadership would not do: `leader-priority` and `leader-region` would move it back.
 extension Engine {
     /// A new process repeats work, so a host that is only slow keeps its own for this long.
     private static let hostSilenceMax = Interval.seconds(3)

@@ -7,6 +7,8 @@ internal import Settings
 
 /// Takes the archive's cuts, one at a time, and logs them in the system group. It lives for one term of that group's
 /// leader, so the positions in the log never decrease.
+///
+/// Cuts are entries and not replicated state, because only the archiver reads them.
 struct CutLogger {
     /// An entry whose labels are acknowledged once it is committed.
     private struct Uncommitted {

@@ -4,6 +4,9 @@ internal import Raft
 internal import Settings
 
 /// This node's FLUSHALL and FLUSHDB commands that wait for a cut before them, and those that went ahead without one.
+///
+/// The node of a waiting flush takes part in both rounds of the cut. If its request only carried the label, a slow cut could be
+/// taken after the flush had stopped waiting, and still be listed as the point before it.
 struct FlushLabels {
     private static let waitMax = Interval.seconds(1)
 

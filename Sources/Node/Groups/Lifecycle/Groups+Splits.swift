@@ -22,6 +22,9 @@ internal import Snapshotting
 /// A new group has no snapshot at first. If the node restarts, replaying the old group's log recreates the new group's
 /// state. That log must therefore reach back to the split until the new group has a local snapshot, which is requested
 /// immediately.
+///
+/// One long wait remains: if the system group logs the split only after the group has reopened, and a lock has become stuck in
+/// between, the upper slots wait for that lock.
 extension Groups {
     /// The most entries by which a follower may lag when a split begins. The new group's commands wait until it catches
     /// up.

@@ -10,6 +10,9 @@ internal import Slots
 
 /// Each leader measures its groups once a second. It reports to all nodes when it becomes leader, and whenever a metric
 /// changes significantly, so an idle group causes no traffic. Only `KeyAffinity` is logged.
+///
+/// Because all nodes get the reports, a new leader of the system group has them at once, any node can serve `skein balance`, and
+/// leaderships are balanced without instructions that could be lost.
 extension Groups {
     /// Whether it is time for `measureLoads`.
     public mutating func beginsMeasuring(_ context: borrowing NodeContext) -> Bool {

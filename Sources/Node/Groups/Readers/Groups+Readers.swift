@@ -14,6 +14,9 @@ internal import Snapshotting
 ///
 /// Their keys count neither for eviction nor for -OOM. A node that has no memory for them drops the replica instead, with its
 /// log, which would otherwise pin the WAL. It stays a member, and tells the leader to send nothing (`readerDemand`).
+///
+/// Rejected: evicting through the leader, which would let the least important node delete the cluster's data; and evicting
+/// locally, which would give wrong replies.
 extension Groups {
     /// Enough for a long round trip. A full replica keeps growing meanwhile.
     private static let drainTime = Interval.milliseconds(500)

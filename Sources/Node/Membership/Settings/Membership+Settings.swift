@@ -12,6 +12,9 @@ internal import Settings
 /// The cluster-wide directives and the ACL users. They are part of the map, so every node keeps them durably, and gets them from
 /// the system group's log or from any peer. A node that adopts a new version sends the map to the peers that lack it, and then
 /// its hello, which confirms the version.
+///
+/// The file of any member can supply the first value of a setting, or a password that is added to the files of a running cluster
+/// would be ignored. Rejected: the version in heartbeats, which another thread sends.
 extension Membership {
     /// The name of `AccessState.importID` among the settings.
     public static let importKey = "import"

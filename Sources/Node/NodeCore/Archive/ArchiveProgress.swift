@@ -4,6 +4,8 @@ public import Bytes
 ///
 ///     url | error, each with its length first | three times | gaps | count | (group | index)..., all varints
 ///     | u8 flags | notice, with its length first
+///
+/// The progress is not logged. Each such entry would itself have to be archived, so a cluster would never become idle.
 public struct ArchiveProgress: Equatable, Sendable {
     private static let errorBytesMax = 400
 

@@ -6,6 +6,9 @@ internal import Raft
 ///
 /// A disk can be too slow to lead or to complete a quorum, although no single sync reaches `disk-stall-limit`. Samples are
 /// counted instead of time, so that a process that was frozen during a sync does not blame its disk.
+///
+/// A slow disk costs a node its leaderships, but only a stalled one its replicas: overload slows down all disks, and moves would
+/// add to it.
 public struct DiskWatch {
     /// Turns on after four bad samples in a row, or eventually if more than a third are bad. Turns off after eight good ones.
     private struct Hysteresis {

@@ -9,6 +9,9 @@ public import Replication
 ///
 /// Tenant groups do not count towards `maxmemory`. They share `capacity` with the keys, and each side has a reserve that the other
 /// cannot take: `tenantReserve` for the tenants, and `maxmemory` for the keys, or else as much as the tenants have.
+///
+/// Rejected: fixed shares. If they were large enough to be useful on an empty node, they would add up to more than a full node
+/// has.
 public struct MemoryLimits {
     /// The memory of one node.
     public struct Node {

@@ -11,6 +11,9 @@ internal import Bytes
 /// load, the commands accepted until then get late replies, but only once.
 ///
 /// The result depends only on the timestamps passed in; no clock is read.
+///
+/// The client's node decides, and not the leader: that needs no log entry, and includes the link to the leader. Rejected: the age
+/// of the oldest command, which would treat every failover as overload.
 struct ReplyRate: Equatable {
     /// Shorter waits are due to the disk, not to queueing. On a slow disk a command waits for up to two syncs, however
     /// many commands one sync covers.

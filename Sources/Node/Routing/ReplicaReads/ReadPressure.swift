@@ -5,6 +5,7 @@ internal import Bytes
 /// The share of arrivals that find a server occupied is its utilization. Unlike CPU time, it means the same on a
 /// fraction of a core, and a lone client cannot raise it. A group becomes busy above a half, and stays so down to an eighth,
 /// so that the relief by its followers does not end that relief.
+/// The cost is that a distant leader also looks busy.
 struct ReadPressure {
     /// What was observed is forgotten when no read has queued for this long.
     private static let memory = Interval.seconds(10)

@@ -20,6 +20,10 @@ internal import Settings
 // 3. A session's reads of a group are all in one queue, and move together and in order. Only replies to the current stream count,
 //    and a session's only in order (`CommandQueue.wantsReply`). So no read sees an older state than the one before it.
 // 4. Reads that are meant for this node's own replica, such as those after READONLY, are not recalled.
+//
+// The nearest replica executes a stale read at once or declines it. If it waited for proof of its freshness, one bounded read
+// would hold up the eventual reads behind it in a partitioned region. Reads are forwarded without waiting for the reply to the
+// previous message: waiting saves messages, but takes more turns and gains no throughput.
 extension Router {
     /// Call after a session's linearizable read that any replica may serve was appended to a queue.
     public mutating func noteRead(

@@ -14,6 +14,9 @@ public import Routing
 ///
 /// There are two kinds of stream. SKEIN.CHANGES, SKEIN.ETCD WAIT and SKEIN.SNAPSHOT stay in their client's input while they wait, and pass the
 /// permission check again whenever they are woken. All others outlive their command, and `streamCommands` must list them.
+///
+/// A node that learns of changed users after a partition cancels all unsent commands, because the queues do not record their
+/// users. Rejected: checking permissions at the leader, which would add the user to every forwarded command.
 extension Clients {
     /// Applies the current users to all connections.
     ///

@@ -4,6 +4,9 @@ internal import RESP
 
 /// Which scripts have not written lately, so that they are worth sending as reads. A wrong guess costs a round trip: the
 /// leader returns the script, and it goes through the log.
+///
+/// Rejected: the leader runs every script, and skips the entry if it wrote nothing. A retransmitted copy could then see another
+/// state and write, so the client's node would have to reject late replies.
 struct ScriptWriteStatistics {
     /// Runs in a row without a write after which a script is sent as a read. After a wrong guess it takes eight times as many.
     private static let runsNeeded: Int8 = 8

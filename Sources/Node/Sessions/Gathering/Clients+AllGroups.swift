@@ -14,6 +14,10 @@ public import Slots
 internal import Store
 
 /// Commands that go to every group, in parallel or one group at a time.
+///
+/// Cluster clients send such commands to every master. So for them SCAN covers only the master's groups, or each key would appear
+/// several times. FLUSHALL still covers all groups, because a client that does not know all masters must not flush only a part.
+/// FLUSHALL and SWAPDB lock all groups, or a key that is being renamed could survive.
 extension Clients {
     /// Returns nil if the command must be retried later.
     public mutating func executeOnAllGroups(

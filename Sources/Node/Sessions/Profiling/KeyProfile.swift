@@ -9,6 +9,9 @@ internal import Slots
 ///
 /// The engine reads no clock between commands, so each call counts with its command's mean time in `CommandStatistics`.
 /// A cost is divided evenly among the command's keys.
+///
+/// A profile shares no table with `HotKeys`, whose rates decay and whose sampling the console can start: each would disturb the
+/// other.
 final class KeyProfile {
     /// Further keys of a command, and longer ones, count only in the totals.
     private static let keysMax = 64

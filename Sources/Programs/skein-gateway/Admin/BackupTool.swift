@@ -15,6 +15,7 @@ struct BackupOptions: ParsableArguments {
 }
 
 /// Takes and lists backups by running the `skein` beside this program, which knows their format.
+/// Linking the code for that format would make the gateway depend on most of the server.
 struct BackupTool: Sendable {
     /// A grant lasts a minute.
     private static let renewalInterval = Duration.seconds(10)

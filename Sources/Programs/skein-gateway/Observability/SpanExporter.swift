@@ -14,6 +14,8 @@ import Tracing
 /// Sends spans to a collector in batches: OTLP over HTTP, in the binary encoding.
 ///
 /// A request only appends to a bounded queue. Spans that do not fit, or whose batch fails, are dropped and counted in the log.
+///
+/// The exporter uses no HTTP client library, which would add minutes to each build of the gateway.
 final class SpanExporter: Service {
     private static let queueMax = 16_384
     private static let batchMax = 2048

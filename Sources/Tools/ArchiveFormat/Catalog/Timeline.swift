@@ -7,6 +7,9 @@ public import Snapshot
 ///
 /// Bases are taken in rounds, one group after the other. A *backup* is the first cut at which each group has a base of
 /// that round. Every cut from the first backup to `newest` can be restored.
+///
+/// A gap in one group begins a new timeline for all. That takes some needless bases, but retention then only ever deletes what
+/// precedes a base.
 public struct Timeline: Equatable, Sendable {
     /// Values of `reason`: see `mayLackWrites`.
     public static let setBackReason = "the cluster was set back to an earlier state"

@@ -21,6 +21,9 @@
 //    an earlier claim that the catalog lacks will never be named, and can be deleted without trust in any clock.
 // A4 The last checkpoint and the manifests after it are never deleted. Nothing follows a promotion.
 // A5 If manifests are lost, the chain continues with a checkpoint above all numbers that were used.
+//
+// Cuts are in the chunks, because a week has a million of them. Manifests hold no hashes: each object has its own checksum, and a
+// name that is never reused.
 
 internal import Bytes
 

@@ -5,6 +5,9 @@ internal import ToolSupport
 /// The etcd of a live import, read through its JSON gateway. Its keys and leases are never changed.
 ///
 /// Methods throw `ConnectionError` if another attempt may succeed after `disconnect`.
+///
+/// The fence is the NOSPACE alarm. CORRUPT would also stop deletions, but it stops reads too, so the two sides could not be
+/// compared.
 final class EtcdSource {
     /// The source cannot supply a revision that the import needs.
     struct HistoryLost: Error {

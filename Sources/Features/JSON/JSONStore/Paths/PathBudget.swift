@@ -3,6 +3,8 @@
 /// A unit is about the time to visit one value. Charges depend only on the path and the content of
 /// the document, never on how that is stored, so every replica stops at the same point. Patterns
 /// are the exception: their results and sizes depend on the version of RE2.
+///
+/// Reads have the limit too: the size of a document does not bound the cost of `$..*..*..*`.
 public struct PathBudget {
     /// The default limit: at worst about a second.
     public static let unitsMax = 1 << 24

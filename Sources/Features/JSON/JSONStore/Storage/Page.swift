@@ -11,6 +11,10 @@ internal import Bytes
 ///
 /// A tree's root keeps its number, so a change within a container never touches the containers around it. Pages take only the
 /// memory that they use, so they are removed when they are empty, and never merged.
+///
+/// Rejected: sort keys for the elements of an array, which would grow or need renumbering after insertions at one place; and a
+/// total size in each container, for which every edit would rewrite a page at every level. A string stays in one piece, so that
+/// printing and comparing need no special case.
 struct Page {
     typealias ID = Int
 

@@ -8,6 +8,10 @@ public import Store
 ///
 /// The division into pages depends on the order of edits, like the encoding of a collection. It is replicated state: images
 /// preserve it, and the state hash covers it.
+///
+/// With an allocation or a tree entry for each value, an array of small numbers would take ten times the size of its text.
+/// Loading validates each page by itself, and relies on the image's checksum for the references, which cannot be followed in
+/// slices.
 public struct StoredJSON: ~Copyable {
     var head = ByteBuffer()
     var overflow = Overflow()

@@ -10,6 +10,9 @@ public import Store
 /// 1. Versions grow, and an id is the version that created the definition. So an id never stands for two definitions.
 /// 2. A copy may lag. No query is wrong for that: it names an id, and brings a group that lacks it up to date.
 /// 3. Every query visits slot 0, and so learns whether its view of the primary catalog is current.
+///
+/// The catalog is in the data groups and not in the system group, so flushes, backups, the archive, splits and replay need no
+/// special code for it. The copies may lag, so a change needs no two-phase commit.
 public struct IndexCatalog: StatePart {
     public struct Entry {
         public let id: UInt64

@@ -7,6 +7,8 @@ internal import Bytes
 ///
 /// A segment only grows, like one of Lucene. A new version of a document gets a new number, and the old one is merely taken out of
 /// `live`. `append(_:)` copies what is live into a fresh segment.
+///
+/// At a segment's size, a plain bitmap is as good as a compressed one, and a scan of the terms is as good as a trie.
 struct Segment {
     struct Document {
         let position: UInt64

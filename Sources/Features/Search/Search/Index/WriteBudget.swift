@@ -2,6 +2,9 @@
 ///
 /// A burst of writes is indexed in short slices. While writes keep arriving faster than that, the budget doubles in each turn
 /// until the indexes keep up. The longer turns are the backpressure on the writers.
+///
+/// Rejected: refusing forwarded writes, which would starve them in favor of local ones; and delaying apply, which would put a new
+/// backlog in front of every query.
 struct WriteBudget {
     /// 16 times the usual 16 ms of all groups is the quarter of a second for which a query may block, too.
     private static let factorMax = 16
