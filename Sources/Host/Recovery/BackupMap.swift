@@ -1,5 +1,6 @@
 internal import Bytes
 public import Cluster
+internal import NodeCore
 internal import Slots
 
 /// The cluster map in a backup.
@@ -16,6 +17,8 @@ public struct BackupMap: Sendable {
     public var clusterVersion: UInt32 { map.clusterVersion }
     /// The groups that hold keys or tenants, ascending.
     public var groups: [UInt32] { map.groups.map(\.id).sorted() }
+    /// Whether the cluster was a standby that may have lacked any key.
+    public var isLoadingStandby: Bool { map.settings.isLoadingStandby }
     /// Whether a split or a merge has made a group that may not have its keys yet.
     public var hasNewGroups: Bool { map.groups.contains { $0.parent != nil } }
 

@@ -103,6 +103,10 @@ public final class BackupWriter {
         guard let map, groups.map(\.id.group.raw) == [0] + map.groups else {
             throw .failed("the cluster's groups changed during the backup")
         }
+        // The backup's own map decides, because the user may have no permission to ask a node.
+        guard !map.isLoadingStandby else {
+            throw .failed("the standby is still loading, so keys may be missing")
+        }
         let manifest = BackupManifest(
             cluster: map.cluster, clusterVersion: map.clusterVersion, source: source, began: began,
             ended: SystemClock.wallMilliseconds() / 1000, groups: groups,

@@ -75,7 +75,9 @@ final class StandbyCopy {
             tenants.marksCopies = clusterVersion >= Tenant.completeCopiesSince
         }
         let settings = try replay.map().settings
-        try Self.checkCompleteness(ofClusterWith: settings)
+        guard !settings.isLoadingStandby else {
+            throw ArchiveError.refused("the archive is that of a standby which is still loading")
+        }
         try write(settings)
         if let first = groups.first { try writeLibraries(of: first) }
         // A flush drops the standby's indexes.
@@ -96,14 +98,6 @@ final class StandbyCopy {
             deleted: allTenants.filter { $0.phase == .absent || $0.phase == .dropping })
         // No write of a connection that was given up may follow.
         try target.confirm()
-    }
-
-    /// Throws if the archived cluster is itself a standby, and may lack any key.
-    private static func checkCompleteness(ofClusterWith settings: ClusterSettings) throws {
-        guard settings.values["standby-of"]?.isEmpty == false else { return }
-        let record = settings.values[StandbyRecord.key].flatMap { StandbyRecord(decoding: $0) }
-        guard record?.phase ?? .loading == .loading else { return }
-        throw ArchiveError.refused("the archive is that of a standby which is still loading")
     }
 
     /// If the archived cluster is itself a standby, its copies count, too.

@@ -1,4 +1,5 @@
 internal import Bytes
+public import Cluster
 
 /// What a standby knows about following its archive. It is among the cluster's settings, so that every node can report it,
 /// and a follower on another node can resume.
@@ -91,5 +92,14 @@ public struct StandbyRecord: Equatable, Sendable {
             if let adjustment = position.clockAdjustment { buffer.append(littleEndian: adjustment) }
         }
         return buffer.copyBytes()
+    }
+}
+
+extension ClusterSettings {
+    /// Whether the cluster is a standby that is copying all keys, and may lack any of them.
+    public var isLoadingStandby: Bool {
+        guard values["standby-of"]?.isEmpty == false else { return false }
+        let record = values[StandbyRecord.key].flatMap { StandbyRecord(decoding: $0) }
+        return (record ?? StandbyRecord()).phase == .loading
     }
 }
