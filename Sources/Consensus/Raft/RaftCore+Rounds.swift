@@ -1,4 +1,4 @@
-public import Bytes
+internal import Bytes
 
 // Read rounds: how a leader without a lease proves that it still led after a read had arrived (thesis, 6.4).
 //

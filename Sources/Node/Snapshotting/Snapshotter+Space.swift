@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import Commands
 public import NodeCore
 internal import NodeWAL
 internal import Peers
