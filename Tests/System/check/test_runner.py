@@ -91,11 +91,11 @@ def test_alone_pauses_the_other_lane(tmp_path):
     first = start("test_first.py", "def test_a(): note('a'); wait(pathlib.Path('%s').exists, 'the release', 600)\ndef test_b(): note('b')" % release)
     wait(events.exists, "the first test runs", 600)
     second = start("test_second.py", "@pytest.mark.alone\ndef test_alone(): note('alone')")
-    wait(lambda: is_blocked() or second.done(), "the second suite waits", 600)
-    assert events.read_text().split() == ["a"]
+    wait(lambda: second.done() or is_blocked(), "the second suite waits", 600)
+    meanwhile = events.read_text().split()
     release.touch()
     first.result(), second.result()
-    assert events.read_text().split() == ["a", "alone", "b"]
+    assert meanwhile == ["a"] and events.read_text().split() == ["a", "alone", "b"]
 
 
 def test_ports_in_time_wait_are_taken_if_no_others_are_free(monkeypatch):
