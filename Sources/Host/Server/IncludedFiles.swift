@@ -28,7 +28,7 @@ enum IncludedFiles {
         guard [0, GLOB_NOMATCH].contains(glob(pattern, GLOB_ERR, nil, &matches)) else {
             throw currentError("read the directory of", pattern)
         }
-        return (0..<matches.gl_pathc).compactMap {
+        return (0..<Int(matches.gl_pathc)).compactMap {
             matches.gl_pathv[$0].map { String(cString: $0) }
         }
     }
