@@ -223,6 +223,11 @@ public struct NodeLog: ~Copyable {
 
     public var liveBytes: Int { writer.liveBytes }
     public var segmentBytes: Int { writer.segmentBytes }
+    /// An estimate of the disk space that the live segments take. A batch that does not fit leaves the rest of its segment
+    /// unused, which can double the space. Earlier runs may have used another segment size.
+    public var allocatedBytes: Int {
+        max(liveBytes, min(writer.liveSegmentCount * segmentBytes, 2 * liveBytes + segmentBytes))
+    }
 
     /// Updates `oldestHolder` by scanning all groups, unless no batch was sealed since the last call.
     public mutating func findOldestHolder() {

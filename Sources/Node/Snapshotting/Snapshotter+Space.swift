@@ -28,7 +28,7 @@ extension Snapshotter {
         }
         var forecast = DiskForecast(compression: min(1, Double(fileBytes) / Double(rawBytes)))
         // The next segment is preallocated, and snapshots leave space for one more.
-        var takenBytes = wal.heldBytes + 2 * wal.segmentBytes + exports.keptBytes
+        var takenBytes = wal.allocatedBytes + 2 * wal.segmentBytes + exports.keptBytes
         for group in replicas.ids.data {
             forecast.add(
                 fileBytes: groups[group].durable.first?.fileBytes ?? 0,
@@ -86,8 +86,9 @@ extension Snapshotter {
     }
 
     /// How much the WAL may grow before the disk is checked again. At full speed, a small disk fills within a few periodic checks.
+    /// It is a quarter of a segment on such a disk, so that batches leave little of their segments unused.
     private func burstBytes(_ context: borrowing NodeContext) -> Int {
-        context.capacity.walBytesMax / 16
+        context.capacity.walBytesMax / 64
     }
 
     /// See `WriteBackpressure.bytesPerTurn`.

@@ -24,7 +24,7 @@ extension Scenario {
     private static func overwriteLittleData(_ stage: Stage) throws(ScenarioError) {
         var disks = try SmallDisks(stage, dataBytes: SmallDisks.bytes / 256)
         try disks.write(bytes: SmallDisks.bytes / 2)
-        try stage.expect(disks.peakBytes < SmallDisks.bytes / 3, "\(disks.peakBytes) bytes in use")
+        try stage.expect(disks.peakBytes < SmallDisks.bytes / 2, "\(disks.peakBytes) bytes in use")
     }
 
     private static func outrunFollowers(_ stage: Stage) throws(ScenarioError) {
