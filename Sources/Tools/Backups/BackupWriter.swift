@@ -103,7 +103,7 @@ public final class BackupWriter {
         guard let map, groups.map(\.id.group.raw) == [0] + map.groups else {
             throw .failed("the cluster's groups changed during the backup")
         }
-        // The backup's own map decides, because the user may have no permission to ask a node.
+        // The backup's own map decides, because the node that was asked may have failed meanwhile.
         guard !map.isLoadingStandby else {
             throw .failed("the standby is still loading, so keys may be missing")
         }

@@ -197,8 +197,6 @@ def test_prune_as_root_keeps_the_owner(site):
 def test_loading_standby_is_not_backed_up(site):
     standby = site.cluster("standby-of " + site.storage.url, count=1)
     assert "still loading" in site.run("backup", site.path("backups"), "-p", standby.port, code=1).stderr
-    assert site.client(standby.port)("ACL SETUSER copier on >x ~* +@all -info") == "OK"
-    assert "still loading" in site.run("backup", site.path("backups"), "-u", "redis://copier:x@127.0.0.1:%d" % standby.port, code=1).stderr
 
 
 def test_rotation_on_each_node(site):

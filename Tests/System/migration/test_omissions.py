@@ -3,6 +3,7 @@
 import glob
 import os
 import shutil
+import signal
 
 from ..harness import TOOL, nodes, run, wait
 from ..harness.keys import wait_until_sent
@@ -77,14 +78,14 @@ def test_key_that_skein_cannot_hold_arrives_late(site):
 
 
 def test_source_is_the_replica_of_a_node_that_does_not_reply(site):
-    """The importer cannot reach that node, because it announces a port on which nothing listens."""
-    members, replica = site.members(2), site.redis("redis7")
-    members[1].lines.append("cluster-announce-port %d" % nodes.free_port())
-    first, second = [node.ready() for node in [node.start() for node in members]]
+    (first, _, third), replica = site.cluster(3, "initial-groups 1"), site.redis("redis7")
     ours, theirs = site.client(first.port), site.client(replica.port)
-    assert ours("SET mine 1") == theirs("REPLICAOF", "127.0.0.1", second.port) == "OK"
+    assert ours("SET mine 1") == theirs("REPLICAOF", "127.0.0.1", third.port) == "OK"
     wait(lambda: theirs("GET mine") == b"1", "the replica has the key")
-    assert "node n2, which does not reply" in run(TOOL, "import", "redis://127.0.0.1:%d" % replica.port, "-p", first.port, "--flush", code=1)
+    third.process.send_signal(signal.SIGSTOP)
+    site.cleanup.callback(third.process.send_signal, signal.SIGCONT)
+    output = run(TOOL, "import", "redis://127.0.0.1:%d" % replica.port, "-p", first.port, "--flush", "--skip-memory-check", code=1)
+    assert "node n3, which does not reply" in output, output
     assert ours.many([["GET", "mine"], ["SET", "k", 1]]) == [b"1", "OK"]
 
 
