@@ -58,10 +58,22 @@ extension Membership {
 
     // MARK: On nodes that joined later
 
-    /// Whether this node joined later and has no link to any founder, so that all of them may have lost their directories.
-    func hasLostFounders(_ peers: borrowing Peers) -> Bool {
+    /// Whether this node joined later and has lost touch with all founders, so that they may all have lost their directories.
+    /// A link alone proves nothing: it stays open if its other machine loses power.
+    func hasLostFounders(_ peers: borrowing Peers, _ context: borrowing NodeContext) -> Bool {
         guard let map, !map.founders.contains(id.raw), status.expulsion == nil else { return false }
-        return map.founders.allSatisfy { !peers.isLinked(NodeID($0)) }
+        return map.founders.allSatisfy {
+            !peers.isLinked(NodeID($0)) || !context.liveness.isUp(NodeID($0), now: context.now.boot)
+        }
+    }
+
+    /// Dials the peers without a connection if this node has lost all founders. `dialSoon` repeats the dials that fail.
+    func lookForFounders(_ peers: inout Peers, _ context: borrowing NodeContext) {
+        guard hasLostFounders(peers, context) else { return }
+        let dialed = peers.links.openIndices.map { peers.links[$0].dialed }
+        for at in peers.indices where peers[at].link == nil && !dialed.contains(peers[at].id) {
+            peers.dial(at, at: context.now.boot)
+        }
     }
 
     /// Dials a peer again before a founder at its address would stop waiting.

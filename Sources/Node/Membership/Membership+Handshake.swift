@@ -65,7 +65,8 @@ extension Membership {
         let isClaimed = !peers.links.claims(to: peer).isEmpty
         if isClaimed, !wasOpen { noteUnverified(at, &peers, &context) }
         // Do not dial when another link has replaced this one: the two would close each other forever.
-        if peers[at].link == nil, !wasOpen || peers[at].lastRefusal.isEmpty, hasLostFounders(peers)
+        if peers[at].link == nil, !wasOpen || peers[at].lastRefusal.isEmpty,
+            hasLostFounders(peers, context)
         {
             dialSoon(at, &peers, now: context.now.boot)
         } else if id < peer && peers[at].link == nil || isClaimed, status.expulsion == nil {

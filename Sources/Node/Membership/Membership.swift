@@ -129,9 +129,7 @@ public struct Membership: ~Copyable {
         if context.configuration.wasMember {
             refuseToFound(because: "it has been a member of a cluster", &peers, &context)
         }
-        if hasLostFounders(peers) {
-            for at in peers.indices { peers.dial(at, at: context.now.boot) }
-        }
+        lookForFounders(&peers, context)
         if let map = map { context.configuration.replicationFactor = map.replicationFactor }
     }
 
@@ -228,6 +226,7 @@ public struct Membership: ~Copyable {
     ) {
         tellAwaited(now: context.now.boot, control.replicas, &peers, &context)
         probeIdleLinks(&peers, context)
+        lookForFounders(&peers, context)
         considerIndexes(&control, &context)
         considerLeaderRegions(&control, peers, &context)
         considerPreference(&control, &peers, &context)
