@@ -12,8 +12,8 @@ import Testing
         // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
         // And `slack`, `estimate` and `windowScale`: none has distant peers. And `electionStep`: none times its syncs.
         // And `notices`: none defers a commit notice. And `stall`: none has etcd clients.
-        #expect(MemoryLayout<RaftCore>.size == 1130)
-        #expect(MemoryLayout<Progress>.size == 272)
+        #expect(MemoryLayout<RaftCore>.size == 1146)
+        #expect(MemoryLayout<Progress>.size == 280)
         #expect(MemoryLayout<Durability>.size == 104)
         #expect(MemoryLayout<PairLiveness.Peer>.size == 400)
     }

@@ -99,7 +99,8 @@ extension RandomRun {
     }
 
     private mutating func settle(_ group: Cluster, voters: [NodeID]) {
-        for _ in 0..<6000 {
+        // Each injected failure of a fetch stalls the learners for 300 steps, and twenty can come in short order.
+        for _ in 0..<12_000 {
             step()
             guard let leader = group.nodes.last(where: { $0.core.role == .leader }),
                 group.time % 50_000_000 == 0
