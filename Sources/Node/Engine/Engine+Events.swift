@@ -166,7 +166,7 @@ extension Engine {
             switch event {
             case .replicaAdded(let group): router.addRoute(to: group, context)
             case .leaderChanged(let group):
-                membership.leaderChanged()
+                membership.leaderChanged(now: context.now.boot)
                 if group != .system, groups.replicas[group].core.leader != nil {
                     clients.announceMaster(groups.replicas, context)
                 }

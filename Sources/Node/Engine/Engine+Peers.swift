@@ -207,7 +207,7 @@ extension Engine {
         let announced = NodeID(try reader.read())
         guard term > 0, term <= Limits.termMax, announced.raw > 0 else { throw .invalid("leader") }
         context.cluster.hear(of: Leadership(node: announced, term: term), in: group)
-        membership.leaderChanged()
+        membership.leaderChanged(now: context.now.boot)
         router.routes.wake(group)
         if group == router.dataGroups.first { clients.announceMaster(groups.replicas, context) }
     }

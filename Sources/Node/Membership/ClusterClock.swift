@@ -125,6 +125,10 @@ struct ClusterClock: Sendable {
         if let own = self.time(at: boot), time > own + Self.step { checkAt = boot }
     }
 
+    /// Makes a comparison due at once. A new leader needs one before it sets an expiry: if its machine was paused together with its
+    /// clocks, the key would expire early by the length of the pause.
+    mutating func requestComparison(at boot: Instant) { checkAt = min(checkAt, boot) }
+
     /// Schedules the next comparison, sooner while there is no cluster clock. Returns whether there is a cluster clock.
     mutating func compared(at boot: Instant) -> Bool {
         let hasClock = offset != nil

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 internal import Cluster
 public import NodeCore
 internal import PeerProtocol
@@ -13,7 +13,10 @@ internal import Settings
 /// a leader knows whether a follower can take over.
 extension Membership {
     /// Notes that a group's leader changed, so the plan must be recomputed.
-    public mutating func leaderChanged() { leadsTooMany = true }
+    public mutating func leaderChanged(now: Instant) {
+        leadsTooMany = true
+        clusterClock.requestComparison(at: now)
+    }
 
     /// The most leadership transfers that a node starts at once. A group's commands stall during its transfer, so this
     /// is a small fraction of the groups.
