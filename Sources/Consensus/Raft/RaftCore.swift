@@ -187,7 +187,7 @@ public struct RaftCore: ~Copyable {
     var quorumCheckAt = Instant.distantFuture
     /// The newest read round that was begun (R5).
     var round: UInt64 = 0
-    /// That round has not been sent yet, so reads can still join it.
+    /// The newest round has not been sent yet, so reads can still join it.
     var roundOpen = false
     /// When to send the unconfirmed rounds to all followers.
     var roundFallbackAt = Instant.distantFuture

@@ -14,7 +14,7 @@ extension Replica {
         canReadAtOnce && core.holdsLease(now: now, liveness: liveness)
     }
 
-    /// The same for a read whose sender and this leader are a quorum (`RaftCore.isQuorum`).
+    /// Whether a read needs nothing but the lease, or a sender that completes a quorum (`RaftCore.isQuorum`).
     public var canReadAtOnce: Bool {
         isLeader && state.applied == core.commit && state.failure == nil && !isRunningScript
     }
