@@ -104,6 +104,7 @@ extension Scenario {
         try setURL("")
         try setURL("file:///a")
         try stage.expect(try !knowsArchive(), "the operator cannot begin a new archive")
+        stage.met("restarts of all nodes")
     }
 
     private static func stallArchive(_ stage: Stage) throws(ScenarioError) {
