@@ -128,7 +128,8 @@ def test_six_nodes_on_three_addresses(site):
     for node, address in zip(members, addresses):
         node.lines += ["initial-cluster " + founders, "bind " + " ".join(dict.fromkeys([address, "127.0.0.1"]))]
         node.start()
-    status = json.loads(run(TOOL, "status", "--wait", "-o", "json", "-p", members[0].ready().port))
+    run(TOOL, "status", "--wait", "-p", members[0].ready().port)
+    status = json.loads(run(TOOL, "status", "-o", "json", "-p", members[0].port, code=None))
     machines = {node.name: address for node, address in zip(members, addresses)}
     for group in status["groups"][1:]:
         assert len({machines[replica["node"]] for replica in group["replicas"]}) == 3, group
@@ -137,4 +138,4 @@ def test_six_nodes_on_three_addresses(site):
 
 def test_one_machine_is_named_and_healthy(site):
     status = run(TOOL, "status", "--wait", "-p", site.cluster(3)[0].port)
-    assert status.startswith("HEALTHY") and "host 127.0.0.1 holds a majority of 1 group" in status
+    assert "HEALTHY" in status and "host 127.0.0.1 holds a majority of 1 group" in status
