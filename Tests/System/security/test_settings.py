@@ -6,8 +6,11 @@ import shutil
 import signal
 import time
 
+import pytest
+
 from ..harness import TOOL, run, wait
-from ..harness.resp import is_error
+from ..harness.resp import is_error, log_in
+from .production import printed
 from .support import NOAUTH, fields
 
 
@@ -31,6 +34,27 @@ def test_old_file_opens_nothing(site):
         assert early("GET", "key") == NOAUTH, node.name
         assert node.ready().client("secret")("GET", "key") == b"$value"
         node.logs("setting-differs", "requirepass")
+
+
+@pytest.mark.parametrize("user, line", [("shop", "user shop on >OLD_PASSWORD ~* +@all"), ("default", "requirepass OLD_PASSWORD")],
+                         ids=["user", "requirepass"])
+def test_password_rotation(site, user, line):
+    """Follows "Rotating a password" in docs/operating/security.md. A restart with the old file does not undo it."""
+    add, remove = (block.replace("shop", user).split() for block in printed("operating/security.md", "Users") if "_PASSWORD" in block)
+    members = site.cluster(3, line)
+
+    def accepted(node):
+        return [password for password in ("OLD_PASSWORD", "NEW_PASSWORD") if not is_error(log_in(node.port)("AUTH", user, password))]
+
+    lasting = log_in(members[0].port, user, "OLD_PASSWORD")
+    lasting.ok(*add)
+    wait(lambda: all(len(accepted(node)) == 2 for node in members), "all nodes accept both passwords")
+    log_in(members[1].port, user, "NEW_PASSWORD").ok(*remove)
+    wait(lambda: all(accepted(node) == ["NEW_PASSWORD"] for node in members), "all nodes accept only the new password")
+    lasting.ok("SET", "key", "value")
+    members[2].kill()
+    members[2].start()
+    assert accepted(members[2].ready()) == ["NEW_PASSWORD"]
 
 
 def test_directives_reach_all_nodes(site):
