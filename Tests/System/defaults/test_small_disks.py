@@ -10,7 +10,7 @@ from ..harness import parallel, run, wait
 from ..harness.cluster import Cluster
 from ..harness.loading import load, placed
 from ..harness.marks import alone, long
-from ..harness.resp import info
+from ..harness.resp import call, info
 from ..harness.site import PRIVATE_MOUNTS
 
 
@@ -41,7 +41,7 @@ def overwrite(site, count, disk_megabytes, data_megabytes, value_bytes, seconds)
     parallel(write, cluster.nodes)
     for node in cluster.nodes:
         assert "log-disk-full" not in node.log() and "snapshot-failed" not in node.log(), node.log()[-3000:]
-    cluster.tool("status", "--wait", "--timeout", "60")
+    wait(lambda: all(call(node.port, "SKEIN.HEALTH") == b"$healthy" for node in cluster.nodes), "all nodes have caught up", 60)
 
 
 @alone
@@ -60,12 +60,12 @@ def test_ten_minutes_of_overwrites(site, count, disk, data, value_bytes):
 
 def fill_and_flush(site):
     node = on_disks(site, 1, 300).nodes[0]
-    client, value = node.client(), os.urandom(100_000)
+    client, value = site.client(node.port), os.urandom(100_000)
     for first in itertools.count(step=20):
         assert first < 4000, "the disk never fills"
         if any("MISCONF" in str(reply) for reply in client.many([["SET", key, value] for key in range(first, first + 20)])):
             break
-    client.ok("FLUSHALL")
+    assert client("FLUSHALL") == "OK"
     wait(lambda: info(node.port, "persistence")["disk_space"] == "ample", "the space is free again")
     assert set(client.many([["SET", key, value] for key in range(500)])) == {"OK"}
 
