@@ -155,6 +155,7 @@ def test_read(site, fixture, source):
         process = start(site, path, port)
         found = observe(site, port)
         assert sorted(set(found) ^ set(expected)) == [], "differences"
+        wait(lambda: site.client(port).info("raft")["raft_cluster_version"] == "8", "the cluster version has risen")
         assert site.client(port)("SAVE") == "OK"
         process.kill()
         process.wait()
