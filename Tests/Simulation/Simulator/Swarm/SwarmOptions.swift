@@ -232,7 +232,11 @@ public struct SwarmOptions: Sendable {
         drawRegions(seed: seed, isWanted: hasRegions)
         drawDefaults(seed: seed)
         // Entries that are lost would bring a delivered job back.
-        if largeBytesMax >= 100_000, disk.mode == .always { workloads.append(.longReplies) }
+        if largeBytesMax >= 100_000, disk.mode == .always {
+            workloads.append(.longReplies)
+            // At one byte per turn, a snapshot of a few jobs would outlast the run, and hold back all writes.
+            limits.snapshotBytesPerTurn = max(limits.snapshotBytesPerTurn, 500)
+        }
     }
 
     /// Pipeline order, clones, frozen waiters and virtual machines.
@@ -496,7 +500,7 @@ public enum WorkloadKind: CaseIterable, Sendable {
                 mayClocksStop: options.faults.disasters.contains(.pauseMachine))
         case .changes: ChangesWorkload()
         case .order: OrderWorkload()
-        case .longReplies: LongReplyWorkload()
+        case .longReplies: LongReplyWorkload(usesMulti: !options.workloads.contains(.watch))
         case .etcd: EtcdWorkload(options)
         case .search: SearchWorkload(keys: 4, spansGroups: options.spansGroups)
         case .cached: CacheWorkload(keys: 3)

@@ -10,6 +10,10 @@ final class LongReplyWorkload: Workload {
     private var lastJob = 0
     private var delivered: Set<[UInt8]> = []
     private var verdict = WorkloadVerdict()
+    private let usesMulti: Bool
+
+    /// - Parameter usesMulti: false beside a workload that uses WATCH, because any EXEC ends its watches.
+    init(usesMulti: Bool) { self.usesMulti = usesMulti }
 
     private func nextJob() -> String {
         lastJob += 1
@@ -26,7 +30,7 @@ final class LongReplyWorkload: Workload {
         case 5...7: command = ClientCommand("BLPOP", "jobs", "0.05")
         case 8...9:
             command = ClientCommand("EVAL", "return redis.call('LPOP', KEYS[1])", "1", "jobs")
-        case 10...11:
+        case 10...11 where usesMulti:
             return Call(ClientCommand("EXEC"), token: 0, behind: [ClientCommand("MULTI"), pop])
         default: command = pop
         }
