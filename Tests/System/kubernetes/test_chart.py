@@ -43,7 +43,7 @@ class Release:
 def test_scaling(site):
     """No new connection may reach a node that has not joined yet, or was removed."""
     release = Release(site)
-    release.follow("kubectl patch")
+    release.follow("kubectl patch statefulset")
     writer = Writer(release, writes_per_connection=1)
     for count in 5, 3:
         release.follow("replicaCount=%d" % count)
@@ -60,6 +60,9 @@ def test_losing_all_volumes(site):
     def wipe(pods):
         since = time.time()
         site.wipe(*("data-" + pod for pod in pods))
+        await_restart(pods, since)
+
+    def await_restart(pods, since):
         wait(lambda: {event.pod for event in site.history() if event.time > since and event.what == "start"} >= set(pods), "they restart")
         wait(lambda: replies("PING") == ["PONG"] * 3, "the nodes run")
 
@@ -68,8 +71,9 @@ def test_losing_all_volumes(site):
     wipe(PODS[:1])
     wait(lambda: replies("GET", "kept") == ["value"] * 3, "the emptied node has joined again")
     wipe(PODS)
+    since = time.time()
     site.kubectl("delete", "pod", "--grace-period=1", *PODS)
-    wait(lambda: replies("PING") == ["PONG"] * 3, "new pods run")
+    await_restart(PODS, since)
     time.sleep(10)  # far longer than founding takes
     refusals = replies("SET", "key", "value")
     assert all(reply.startswith("CLUSTERDOWN") and "has been a member" in reply for reply in refusals), refusals
