@@ -126,7 +126,7 @@ def record(site, target, is_encrypted):
 
     def anonymous(entry):
         entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
-        return None if entry.name.split("/")[0] == "node" or entry.name.endswith("/reserve") else entry
+        return None if entry.name.split("/")[0] == "node" or entry.name.endswith(("/reserve", ".founded")) else entry
     with tarfile.open(target, "w:xz") as archive:
         for name in sorted(os.listdir(folder)):
             archive.add(os.path.join(folder, name), name, filter=anonymous)
