@@ -95,7 +95,7 @@ import Testing
         let map = try cluster.facts().map
         #expect(
             failure { try ArchiveWriter(store, of: map, keys: [], mayCreate: false) }.contains(
-                "must share"))
+                "share it with all nodes"))
     }
 
     @Test func `a fenced writer cannot use a number that was freed`() throws {

@@ -81,7 +81,7 @@ import Testing
         #expect(PlacementPlanner.next(map) == nil)
         for id in nodes + 1...nodes + 3 {
             let new = NodeChange.JoiningNode(
-                name: "n\(id)", host: "h", peerPort: 1, clientPort: 1, storeID: UInt64(id))
+                name: "n\(id)", host: "h\(id)", peerPort: 1, clientPort: 1, storeID: UInt64(id))
             map = try #require(map.applying(.add(new, replacing: nil)))
             let (next, moves) = try settle(map)
             map = next

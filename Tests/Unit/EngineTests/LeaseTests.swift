@@ -51,7 +51,8 @@ import Testing
     }
 
     @Test func `a peer's reads are discarded too`() throws {
-        let cluster = try EngineCluster.formed()
+        // One of two followers would confirm its reads itself.
+        let cluster = try EngineCluster.formed(nodes: 5)
         let (leader, node) = (cluster.leader()!, cluster.follower())
         let client = try cluster.open(node)
         #expect(cluster.ask("SET a 1\r\n", client) == "+OK\r\n")

@@ -125,10 +125,12 @@ import Testing
         #expect(cluster.expect("$-1\r\n", to: "GET n\r\n", other) == nil)
     }
 
-    /// The client's node has not applied the entry that serves it, and asks the leader again. The reply is too
-    /// long to be kept there.
-    @Test func `a long element reaches a client whose node lags`() throws {
-        let cluster = try EngineCluster.formed()
+    /// The client's node has not applied the entry that serves it, and asks the leader again. At cluster
+    /// version 7, the reply is too long to be kept there.
+    @Test(arguments: [7, 8] as [UInt32])
+    func `a long element reaches a client whose node lags`(version: UInt32) throws {
+        let cluster = try EngineCluster(versions: Array(repeating: 7...version, count: 3))
+        try #require(cluster.run(until: { cluster.isServing(groups: 1) }))
         let (leader, node) = (cluster.leader()!, cluster.follower())
         let (client, other) = (try cluster.open(node), try cluster.open(leader))
         cluster.send("BLPOP l 0\r\n", client)
@@ -142,9 +144,9 @@ import Testing
         #expect(cluster.expect(":1\r\n", to: command("RPUSH", "l", value), other) == nil)
         cluster.breakWires(leader, node)
         cluster.run(milliseconds: 600)
-        #expect(cluster.output(client) == "")
+        var reply = cluster.output(client)
+        #expect(reply.isEmpty == (version == 7))
         cluster.replace = nil
-        var reply = ""
         cluster.run(seconds: 10) {
             reply += cluster.output(client)
             return reply.utf8.count >= value.utf8.count

@@ -142,7 +142,8 @@ struct Disk {
             restored.snapshotTerm = snapshot.term
             restored.members = snapshot.members
         }
-        restored.members = restored.members ?? baseMembers
+        // As the real host does, ignore members that are newer than the log's start.
+        restored.members = restored.members ?? baseMembers.flatMap { $0.since <= base ? $0 : nil }
         restored.memberEntries = memberEntries
         for (position, entry) in entries.enumerated()
         where position == 0 || entries[position - 1].term != entry.term {
