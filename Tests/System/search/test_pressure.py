@@ -7,7 +7,7 @@ import threading
 import time
 
 from ..harness import wait
-from ..harness.marks import variants
+from ..harness.marks import alone, variants
 from ..harness.nodes import peak_resident, resident
 from ..harness.resp import table
 from .support import is_error, pairs, refused, three_nodes, when_ready, write_all
@@ -78,6 +78,7 @@ def test_streaming(site, groups):
     print("the first ten rows of %d took %.1f ms" % (count, 1000 * seconds))
 
 
+@alone
 @variants("groups", [1, 4], slow=[1])
 def test_cheap_queries_beside_expensive_ones(site, groups):
     """Together, the expensive queries that wait at a leader take longer than `request-timeout`."""

@@ -29,6 +29,7 @@ CASES = {
     "config get": ("maxclients", "maxclients 900"),
     "config diff": ("", "no differences"),
     "events": ("--kind setting-changed", 'set maxclients to "900"'),
+    "config unset": ("maxclients", "cluster: ok"),
     "node transfer-leader": ("1 n2", "leads group 1"),
     "group split": ("1", "has the slots 8192 to 16383"),
     "group list": ("", "8192-16383"),
