@@ -172,7 +172,11 @@ def test_slow_commands(site):
     redis.ok("CONFIG", "SET", "busy-reply-threshold", 1000)
     renew_by_grpc(client, [lease])
     running = background(node.client(), "EVAL", "while true do end", 0)
-    time.sleep(6)
+    for _ in range(12):
+        time.sleep(0.5)
+        # If the tenant has got its own group before the script began, it is not delayed, and its lease needs renewals.
+        if "group-created" in node.log():
+            assert renew_by_grpc(client, [lease]) == [(lease, 2)], "beside a script"
     redis.ok("SCRIPT", "KILL")
     running.result(TIMEOUT)
     time.sleep(0.5)
