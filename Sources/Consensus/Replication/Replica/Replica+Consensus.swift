@@ -154,6 +154,7 @@ extension Replica {
         effects.io.clear()
         effects.messages.clear()
         effects.fetches.clear()
+        effects.readRoundConfirmed = false
     }
 
     // MARK: The log
