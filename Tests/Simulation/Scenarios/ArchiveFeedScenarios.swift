@@ -18,7 +18,7 @@ extension Scenario {
             options: shortLog, play: stallArchive),
         Scenario(
             "archive-remembered",
-            "after a restart of all nodes, the archiver may begin an archive only if archive-url was set anew",
+            "after a restart of all nodes, the archiver may begin an archive only if archive-url was set again",
             options: shortLog, play: rememberArchive),
     ]
 

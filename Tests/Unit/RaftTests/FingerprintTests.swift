@@ -12,6 +12,7 @@ import Testing
         // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
         // And `slack`, `estimate` and `windowScale`: none has distant peers. And `electionStep`: none times its syncs.
         // And `notices`: none defers a commit notice. And `stall`: none has etcd clients.
+        // And `isCommitPaused`: none has a slow apply.
         #expect(MemoryLayout<RaftCore>.size == 1146)
         #expect(MemoryLayout<Progress>.size == 280)
         #expect(MemoryLayout<Durability>.size == 104)

@@ -122,7 +122,7 @@ extension Tenant {
 
     private var isCompleteCopy: Bool { phase == .importing && importID < 0 }
 
-    /// Nil unless it is a standby's complete copy. Changes whenever the standby copies the tenant anew.
+    /// Nil unless it is a standby's complete copy. Changes whenever the standby copies the tenant again.
     public var copyID: Int64? { isCompleteCopy ? -importID : nil }
 
     /// The next slice of a complete copy's versions, which is empty only at the end. Such a copy has no events, and its `revision`

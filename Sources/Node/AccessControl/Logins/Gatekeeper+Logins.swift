@@ -7,7 +7,7 @@ internal import Settings
 /// How a connection gets, keeps and loses its user.
 ///
 /// Users have no identity but their names. So a node that has skipped a version of the settings cannot tell a new password from a
-/// user that was created again, and checks its connections' passwords anew. A generation number would change the users' format.
+/// user that was created again, and rechecks its connections' passwords. A generation number would change the users' format.
 extension Gatekeeper {
     /// The result of an authentication attempt that may have to wait for the throttle.
     public enum Attempt {
