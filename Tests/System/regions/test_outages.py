@@ -54,6 +54,8 @@ def test_status(site, limits):
     assert min(round_trips["b"], round_trips["c"]) >= 50000, round_trips
     limits.at_most("skein status, a round trip of 50 ms", round_trips["b"] / 1000, "ms", 60, 150)
     for lose, restore in (cluster["c1"].kill, cluster["c1"].start), (lambda: cluster.network.cut("c"), cluster.network.heal):
+        # A group that loses its leader is unavailable until the election. The system group, too, can begin with one in c.
+        wait(lambda: "role=leader" not in str(cluster["c1"].info("raft")), "c leads no group", 40)
         lose()
         wait(lambda: survivable() == "c", "only the region that is lost already may be lost", 40)
         assert cluster.first("SKEIN.HEALTH") == b"degraded"
