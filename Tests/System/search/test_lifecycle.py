@@ -216,6 +216,13 @@ def test_dropping_spares_skipped_documents(site):
     assert "SKIPINITIALSCAN" in client("FT.DROPINDEX new DD")
     assert [client("FT.DROPINDEX new"), client("DBSIZE")] == ["OK", 4]
 
+    assert client("FT.CREATE new SKIPINITIALSCAN SCHEMA n NUMERIC") == "OK"
+    assert client("HSET h:9 n 9") == 1
+    assert client("FT.ALTER new SKIPINITIALSCAN SCHEMA ADD m NUMERIC") == "OK"
+    assert "h:9" in found(client, "new")
+    assert "SKIPINITIALSCAN" in client("FT.DROPINDEX new DD")
+    assert client("DBSIZE") == 5
+
 
 @variants("groups", [4])
 def test_skipped_keys_beside_other_changes(site, groups):

@@ -131,7 +131,7 @@ public enum Indexes {
     private static func skipScans(since before: IndexCatalog, _ context: inout CommandContext) {
         guard !context.keyspace.isSpeculating else { return }
         for entry in context.keyspace[IndexCatalog.self].entries
-        where entry.definition.skipsInitialScan && before.entry(id: entry.id) == nil
+        where entry.definition.skipsInitialScan && before.entry(named: entry.name) == nil
             && Int64(clamping: entry.id) > context.now - 60_000
         {
             (context.derivedStateIfNeeded() as? Indexer)?.skipScan(

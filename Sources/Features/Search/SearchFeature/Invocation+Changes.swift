@@ -16,12 +16,15 @@ extension Invocation {
         case .alter:
             let entry = try index(named: name, in: catalog, context)
             var words = ArgumentReader(arguments[2...])
-            // The index is rebuilt in any case.
-            let fieldsStart = words.take("SKIPINITIALSCAN") ? 5 : 4
+            // The index is rebuilt in any case, so the option can only keep DD from deleting what was left out.
+            let skipsScan = words.take("SKIPINITIALSCAN")
             guard words.take("SCHEMA"), words.take("ADD") else {
                 throw SearchError("ALTER must be followed by SCHEMA ADD")
             }
-            let definition = try entry.definition.adding(arguments[fieldsStart...])
+            let definition = try entry.definition.adding(
+                arguments[(skipsScan ? 5 : 4)...],
+                // Replicas of version 7 would take the altered index for a new one, and leave out all keys.
+                keepsSkipping: skipsScan && context.cluster.clusterVersion >= 8)
             return SingleStep(
                 .change(Indexes.put(definition, named: entry.name, replacing: entry.id)))
         case .drop:

@@ -88,10 +88,15 @@ public final class IndexDefinition {
     }
 
     /// The definition after `FT.ALTER ... SCHEMA ADD fields`.
-    public func adding(_ fields: ArraySlice<[UInt8]>) throws(SearchError) -> IndexDefinition {
+    ///
+    /// - Parameter keepsSkipping: whether the documents that the creation has left out are still meant to stay out.
+    public func adding(_ fields: ArraySlice<[UInt8]>, keepsSkipping: Bool) throws(SearchError)
+        -> IndexDefinition
+    {
         var words = ArgumentReader(fields)
         let first = try Attribute(from: &words, isJSON: isJSON)
-        let extended = try IndexDefinition(arguments + fields)
+        let options = skipsInitialScan && keepsSkipping ? [Array("SKIPINITIALSCAN".utf8)] : []
+        let extended = try IndexDefinition(options + arguments + fields)
         guard extended.number(of: first.name) == attributes.count else {
             throw SearchError("The field `\(first.identifier.excerpt)` is named like an option")
         }
