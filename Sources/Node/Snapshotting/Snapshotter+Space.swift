@@ -41,9 +41,12 @@ extension Snapshotter {
             availableBytes: usableBytes - takenBytes - host.diskReserveBytes - host.diskStoreBytes)
     }
 
+    /// Whether the next snapshots will not fit unless space is freed.
+    public var isDiskExhausted: Bool { diskPressure == .exhausted }
+
     /// Whether the disk is short of space now, or will be during the next snapshot.
     func isDiskTight(_ context: borrowing NodeContext) -> Bool {
-        context.capacity.onDisk != .ample || diskPressure == .exhausted
+        context.capacity.onDisk != .ample || isDiskExhausted
     }
 
     /// Whether the group must leave the disk to the snapshot that it is receiving, which replaces its own anyway.
@@ -60,8 +63,8 @@ extension Snapshotter {
             abandonSnapshot(
                 of: group, reason: "an incoming one needs the space", &replicas, &peers, &context)
         }
-        isBacklogFillingDisk = false
-        guard diskPressure == .exhausted else { return }
+        isDiskPinned = isDiskExhausted && awaitsEndOfMerge
+        guard isDiskExhausted else { return }
         for group in replicas.active where replicas[group].hasState {
             // A follower must not wait for uncommitted entries, which may need its acknowledgement.
             let last =
@@ -70,7 +73,7 @@ extension Snapshotter {
             let first = replicas[group].state.applied + 1
             guard first <= last else { continue }
             let bytes = wal.bytes(from: first, of: group) - wal.bytes(from: last + 1, of: group)
-            if bytes > context.walBytesMax / 4 { isBacklogFillingDisk = true }
+            if bytes > context.walBytesMax / 4 { isDiskPinned = true }
         }
     }
 
@@ -99,14 +102,14 @@ extension Snapshotter {
     /// Whether the writes of all groups must keep in step with the snapshot, because they would take its disk space.
     var pacesAllWrites: Bool { diskPressure >= .critical && taking != nil }
 
-    /// Whether the writes of all groups must wait now, for the snapshot or for a backlog.
+    /// Whether the writes of all groups must wait now, for the snapshot, a backlog or a merge.
     public func holdsAllWrites(_ context: borrowing NodeContext) -> Bool {
-        isBacklogFillingDisk || pacesAllWrites && isPacing(context)
+        isDiskPinned || pacesAllWrites && isPacing(context)
     }
 
     /// Whether not even the entries of other leaders, nor the fragments of commands that have begun, may be added to the WAL now.
     public func holdsAllEntries(_ context: borrowing NodeContext) -> Bool {
-        diskPressure == .exhausted && holdsAllWrites(context)
+        isDiskExhausted && holdsAllWrites(context)
     }
 
     /// Whether a replica must not learn yet that its entries are durable, so that it does not acknowledge them. Votes never wait.

@@ -19,6 +19,10 @@ extension Scenario {
             "small-disk-flush",
             "FLUSHALL on a full disk: a new snapshot replaces the large one at once, even after a failed attempt",
             options: SmallDisks.options, play: flushFullDisk),
+        Scenario(
+            "small-disk-merge",
+            "a group splits and merges again under overwrites: the logs of the parents do not fill the disk",
+            options: SmallDisks.options, play: splitAndMergeUnderWrites),
     ]
 
     private static func overwriteLittleData(_ stage: Stage) throws(ScenarioError) {
@@ -35,6 +39,16 @@ extension Scenario {
         for node in followers { stage.simulation.nodes[node].snapshotsStalledUntil = end }
         try disks.write(bytes: SmallDisks.bytes / 4 * 3)
         try stage.expect(stage.simulation.now >= end, "the writes have not waited")
+    }
+
+    private static func splitAndMergeUnderWrites(_ stage: Stage) throws(ScenarioError) {
+        var disks = try SmallDisks(stage, dataBytes: SmallDisks.bytes / 4)
+        try disks.write(bytes: SmallDisks.bytes / 2)
+        try disks.write(repeating: "SKEIN.SPLIT 1 8192") { stage.leader(of: 2) != nil }
+        stage.simulation.operations.merged.formUnion([1, 2])
+        try disks.write(repeating: "SKEIN.MERGE 1 2") { stage.simulation.isMerged(1) }
+        try disks.write(bytes: SmallDisks.bytes)
+        try stage.awaitMergesEnd()
     }
 
     private static func flushFullDisk(_ stage: Stage) throws(ScenarioError) {
@@ -97,6 +111,15 @@ private struct SmallDisks {
             try stage.expect(error == nil, "a write: \(error?.summary ?? "")")
         }
         stage.met("snapshots", times: stage.simulation.snapshotsDurable)
+    }
+
+    /// Keeps writing while an operator repeats a command until it has had its effect.
+    mutating func write(repeating command: String, until isDone: () -> Bool) throws(ScenarioError) {
+        for _ in 0..<32 where !isDone() {
+            stage.simulation.operate(command)
+            try write(bytes: Self.bytes / 16)
+        }
+        try stage.expect(isDone(), "\(command) has no effect")
     }
 
     private mutating func nextWrite() -> ClientCommand {

@@ -11,16 +11,21 @@ internal import Snapshot
 internal import Snapshotting
 
 /// The end of a merge: the system group's leader drops the parents from the map, and each node then deletes them.
+///
+/// A node whose disk is exhausted holds writes until then. So it asks for the end itself, without the time for lost replies.
 extension Groups {
     /// How long the parents wait for a voter's snapshot at most. Their logs pin the WAL meanwhile.
     private static let saveTimeout = Interval.seconds(600)
+
+    /// How long writes may wait for the end. Two nodes that each wait for another merge could otherwise block both for good.
+    private static let holdTimeout = Interval.seconds(30)
 
     /// How long the parents stay to repeat lost replies. A long `request-timeout` must not pin the WAL or hold up repair.
     private static func replyTime(_ context: borrowing NodeContext) -> Interval {
         min(context.configuration.requestTimeout, .seconds(15))
     }
 
-    /// Asks to drop the parents, as the system group's leader.
+    /// Asks to drop the parents, as the system group's leader or as a node that holds writes for them.
     mutating func considerEnding(
         _ child: ClusterMap.Group, _ merge: ClusterMap.Merge, _ map: ClusterMap,
         _ peers: borrowing Peers,
@@ -31,7 +36,11 @@ extension Groups {
         // Both parents have retired by now.
         let age = merges.age(of: group, now: context.now.boot)
         let voters = child.placement.voters
-        guard replicas[.system].isLeader, age >= Self.replyTime(context),
+        let isSaved = replicas.contains(group) && snapshots.groups[group].newestIndex > 0
+        if isSaved, age < Self.holdTimeout { snapshots.awaitsEndOfMerge = true }
+        let holdsWrites = isSaved && snapshots.isDiskExhausted
+        let replyTime = Self.replyTime(context)
+        guard holdsWrites || replicas[.system].isLeader && age >= replyTime,
             2 * merge.savedOn.count > voters.count
         else { return }
         var isUrgent =
@@ -40,6 +49,8 @@ extension Groups {
         for node in voters where space(on: node, peers, context) ?? .ample != .ample {
             isUrgent = true
         }
+        // Slower voters and the archive get their chance, but the writes that wait must not time out.
+        if holdsWrites { isUrgent = age + age >= replyTime }
         // The archive needs the parents' logs until it has a cut with their child.
         if !isUrgent, snapshots.awaitedArchive?.position(of: child.id) == 0 { return }
         // A witness can help a node that is behind only while it has the parents' logs.
