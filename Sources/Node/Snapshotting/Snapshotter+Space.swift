@@ -41,12 +41,30 @@ extension Snapshotter {
             availableBytes: usableBytes - takenBytes - host.diskReserveBytes - host.diskStoreBytes)
     }
 
-    /// Whether the next snapshots will not fit unless space is freed.
-    public var isDiskExhausted: Bool { diskPressure == .exhausted }
+    /// Updates `pinnedByMergeSince` for a new `diskPressure`.
+    mutating func findPinningMerge(_ replicas: borrowing LocalReplicas, now: Instant) {
+        let since = exchange(&pinnedByMergeSince, with: nil)
+        guard diskPressure == .exhausted else { return }
+        for parent in replicas.ids.data {
+            // A merge cannot end until the new group has a snapshot and has committed an entry, so writes must not wait before.
+            guard let child = replicas[parent].state.retirement?.child, replicas.contains(child),
+                groups[child].newestIndex > 0, replicas[child].core.leader != nil,
+                replicas[child].core.log.term(at: replicas[child].core.commit)
+                    == replicas[child].core.term
+            else { continue }
+            pinnedByMergeSince = since ?? now
+        }
+    }
+
+    /// Whether writes and further snapshots wait for a merge to end. The timeout frees two nodes that block each other's merge.
+    public func awaitsEndOfMerge(_ context: borrowing NodeContext) -> Bool {
+        guard let since = pinnedByMergeSince else { return false }
+        return context.now.boot - since < .seconds(30)
+    }
 
     /// Whether the disk is short of space now, or will be during the next snapshot.
     func isDiskTight(_ context: borrowing NodeContext) -> Bool {
-        context.capacity.onDisk != .ample || isDiskExhausted
+        context.capacity.onDisk != .ample || diskPressure == .exhausted
     }
 
     /// Whether the group must leave the disk to the snapshot that it is receiving, which replaces its own anyway.
@@ -63,8 +81,8 @@ extension Snapshotter {
             abandonSnapshot(
                 of: group, reason: "an incoming one needs the space", &replicas, &peers, &context)
         }
-        isDiskPinned = isDiskExhausted && awaitsEndOfMerge
-        guard isDiskExhausted else { return }
+        isBacklogFillingDisk = false
+        guard diskPressure == .exhausted else { return }
         for group in replicas.active where replicas[group].hasState {
             // A follower must not wait for uncommitted entries, which may need its acknowledgement.
             let last =
@@ -73,7 +91,7 @@ extension Snapshotter {
             let first = replicas[group].state.applied + 1
             guard first <= last else { continue }
             let bytes = wal.bytes(from: first, of: group) - wal.bytes(from: last + 1, of: group)
-            if bytes > context.walBytesMax / 4 { isDiskPinned = true }
+            if bytes > context.walBytesMax / 4 { isBacklogFillingDisk = true }
         }
     }
 
@@ -104,12 +122,12 @@ extension Snapshotter {
 
     /// Whether the writes of all groups must wait now, for the snapshot, a backlog or a merge.
     public func holdsAllWrites(_ context: borrowing NodeContext) -> Bool {
-        isDiskPinned || pacesAllWrites && isPacing(context)
+        isBacklogFillingDisk || awaitsEndOfMerge(context) || pacesAllWrites && isPacing(context)
     }
 
     /// Whether not even the entries of other leaders, nor the fragments of commands that have begun, may be added to the WAL now.
     public func holdsAllEntries(_ context: borrowing NodeContext) -> Bool {
-        isDiskExhausted && holdsAllWrites(context)
+        diskPressure == .exhausted && holdsAllWrites(context)
     }
 
     /// Whether a replica must not learn yet that its entries are durable, so that it does not acknowledge them. Votes never wait.

@@ -98,6 +98,7 @@ extension Snapshotter {
             wal.findOldestHolder()
             measureGroups(replicas, context)
             diskPressure = forecastDisk(replicas, wal, context)
+            findPinningMerge(replicas, now: context.now.boot)
             renewPermit(replicas, &peers, context)
             handOverIfStuck(&replicas, context)
             expirePermits(renewedBefore: context.now.boot - Self.permitLease)
@@ -199,6 +200,8 @@ extension Snapshotter {
         }
         // A snapshot would only delay the end of the replay.
         if replays.delaysStart, context.capacity.onDisk == .ample { return false }
+        // It would not fit beside the parents' files.
+        if newest > 0, awaitsEndOfMerge(context) { return false }
         // A large snapshot would take much space, and free none.
         if groups[group].sending.contains(where: {
             $0.id.index == newest && $0.isLarge(context) && keepsLog(for: $0, wal, context)

@@ -20,10 +20,10 @@ public struct Snapshotter: ~Copyable {
     /// As of the last check.
     var growth = LogGrowth()
     var diskPressure = DiskForecast.Pressure.none
-    /// Whether the disk is exhausted by what no snapshot can replace: entries that are not applied yet, or a merge's parents.
-    var isDiskPinned = false
-    /// Whether this node has saved a merged group, and only waits for its parents to be dropped. Their logs pin the WAL.
-    public var awaitsEndOfMerge = false
+    /// Whether the disk is exhausted by entries that are not applied yet, which no snapshot can replace.
+    var isBacklogFillingDisk = false
+    /// Since when the disk is exhausted by the files and logs of merged groups, which go only when the merge ends.
+    var pinnedByMergeSince: Instant?
     /// What the WAL has grown by since the last check.
     var uncheckedBytes = 0
     /// `growth.bytes`, or 0 while the disk is short of space.

@@ -17,9 +17,6 @@ extension Groups {
     /// How long the parents wait for a voter's snapshot at most. Their logs pin the WAL meanwhile.
     private static let saveTimeout = Interval.seconds(600)
 
-    /// How long writes may wait for the end. Two nodes that each wait for another merge could otherwise block both for good.
-    private static let holdTimeout = Interval.seconds(30)
-
     /// How long the parents stay to repeat lost replies. A long `request-timeout` must not pin the WAL or hold up repair.
     private static func replyTime(_ context: borrowing NodeContext) -> Interval {
         min(context.configuration.requestTimeout, .seconds(15))
@@ -36,9 +33,7 @@ extension Groups {
         // Both parents have retired by now.
         let age = merges.age(of: group, now: context.now.boot)
         let voters = child.placement.voters
-        let isSaved = replicas.contains(group) && snapshots.groups[group].newestIndex > 0
-        if isSaved, age < Self.holdTimeout { snapshots.awaitsEndOfMerge = true }
-        let holdsWrites = isSaved && snapshots.isDiskExhausted
+        let holdsWrites = replicas.contains(group) && snapshots.awaitsEndOfMerge(context)
         let replyTime = Self.replyTime(context)
         guard holdsWrites || replicas[.system].isLeader && age >= replyTime,
             2 * merge.savedOn.count > voters.count

@@ -24,7 +24,6 @@ extension Groups {
         _ map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
     ) -> Bool {
         var isPending = false
-        snapshots.awaitsEndOfMerge = false
         for group in map.groups {
             if let partner = group.partner.flatMap({ map.group($0) }) {
                 isPending = true
