@@ -240,6 +240,14 @@ public struct Route: ~Copyable {
         return nil
     }
 
+    /// See `CommandQueue.extendTimeout`.
+    mutating func extendTimeouts(queuedAfter limit: Instant, now: Instant) {
+        writes.extendTimeout(queuedAfter: limit, now: now)
+        reads.extendTimeout(queuedAfter: limit, now: now)
+        followerReads.queue.extendTimeout(queuedAfter: limit, now: now)
+        nearReads.queue.extendTimeout(queuedAfter: limit, now: now)
+    }
+
     // MARK: Sending
 
     /// Removes and returns the reads that this node's replica was to serve. Called when the replica is gone.

@@ -37,6 +37,7 @@ extension Clients {
         var limit = context.now.boot - context.configuration.requestTimeout
         if defersTimeouts(context) { limit = Instant(nanoseconds: .min) }
         for group in router.routes.active {
+            router.waitForBacklog(of: group, intake.replicas, context)
             expireWaiting(for: group, since: limit, &router, &intake, &context)
         }
         let refused = dispatcher.waiting.retryBlocked(

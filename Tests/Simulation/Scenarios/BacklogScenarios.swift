@@ -18,6 +18,10 @@ extension Scenario {
             "backlog-slow-follower",
             "a follower's apply falls behind: all nodes report it, it serves no old value, and it is not elected",
             options: slowWrites, play: slowFollower),
+        Scenario(
+            "backlog-everywhere",
+            "one round of writes takes all nodes longer than request-timeout: the other nodes' clients wait, and get no error",
+            options: slowWritesAndShortTimeout, play: slowNodes),
     ]
 
     private static let writers = 2...41
@@ -28,6 +32,12 @@ extension Scenario {
         options.clients = writers.upperBound + 1
         options.slowCommands = 1
         options.turn = .milliseconds(5) ... .milliseconds(5)
+        return options
+    }
+
+    private static func slowWritesAndShortTimeout() -> SwarmOptions {
+        var options = slowWrites()
+        options.requestTimeout = .seconds(3)
         return options
     }
 
@@ -101,6 +111,27 @@ extension Scenario {
         try awaitDegraded(stage)
         try write(stage, for: "another leader") { stage.leader() ?? leader != leader }
         stage.simulation.nodes[leader].loopSlowness = 1
+    }
+
+    private static func slowNodes(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let followers = stage.others(than: leader)
+        try connectWriters(to: followers[0], stage)
+        for node in stage.nodes { stage.simulation.nodes[node].loopSlowness = 50 }
+        var longest = Interval.seconds(0)
+        for node in [leader, followers[1]] {
+            try stage.connect(1, to: node)
+            for command in [ClientCommand("SCARD", "{s}copy"), ClientCommand("SET", "n", "new")] {
+                try write(stage, for: .seconds(1))
+                let start = stage.simulation.now
+                let reply = try callDuringWrites(command, stage)
+                try stage.expect(
+                    reply?.isError == false, "\(command.summary) got \(reply?.summary ?? "")")
+                longest = max(longest, stage.simulation.now - start)
+            }
+        }
+        stage.met("waits beyond the timeout", times: longest > .seconds(3) ? 1 : 0)
+        for node in stage.nodes { stage.simulation.nodes[node].loopSlowness = 1 }
     }
 
     private static func slowFollower(_ stage: Stage) throws(ScenarioError) {

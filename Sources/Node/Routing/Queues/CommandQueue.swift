@@ -513,6 +513,11 @@ public struct CommandQueue: ~Copyable {
     /// progress, and so does each piece of a long reply.
     var awaitedInVainSince: Instant? { oldestAwaited.map { max($0.queuedAt, repliedAt) } }
 
+    /// Restarts the timeout, but not the retransmissions, unless the oldest command was queued before `limit`.
+    mutating func extendTimeout(queuedAfter limit: Instant, now: Instant) {
+        if let oldest = oldestAwaited, oldest.queuedAt > limit { repliedAt = now }
+    }
+
     /// Counts the commands that sessions wait for.
     func countAwaited(_ counts: inout [SessionID: Int]) {
         held.countAwaited(&counts)
