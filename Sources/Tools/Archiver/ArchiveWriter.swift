@@ -41,12 +41,11 @@ final class ArchiveWriter: Sendable {
         systemIndex: LogIndex = .max, runtime: any ArchiveRuntime = SystemRuntime(),
         admit: (ArchiveObjects) throws -> ArchiveOwner? = { _ in nil }
     ) throws {
+        let absence = ArchiveError.refused(
+            "the cluster's archive is not at \(store.url) on this node: bring its storage back, and share it with all nodes. To begin a new archive, set archive-url to another place"
+        )
         if try ArchiveReader.identity(in: store) == nil {
-            guard mayCreate else {
-                throw ArchiveError.refused(
-                    "the cluster's archive is not at \(store.url) on this node: bring its storage back, and share it with all nodes. To begin a new archive, set archive-url to another place"
-                )
-            }
+            guard mayCreate else { throw absence }
             try store.probeConditionalCreate(nonce: runtime.random())
             let identity = ArchiveIdentity(of: map, keys: keys, seed: freshSeed())
             if try store.create(ArchiveFolder.identity, identity.encoded) {
@@ -55,6 +54,8 @@ final class ArchiveWriter: Sendable {
         }
         let archive = try ArchiveReader(store, keys: keys, salvages: true, runtime: runtime)
         try archive.identity.check(owner: map)
+        // Only its identity is left.
+        guard mayCreate || archive.link.number > 0 else { throw absence }
         // An archive that has ended is not even probed.
         _ = try archive.catalog.applying(.claim)
         let owner = try admit(archive.objects)

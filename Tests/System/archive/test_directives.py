@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from ..harness import wait
 from ..harness.marks import slow
 from ..harness.resp import info
@@ -45,18 +47,20 @@ def test_status_right_after_a_wrong_url(site):
     assert "no restorable point" in report or "failing" in report
 
 
-def test_archive_vanishes_while_the_cluster_is_down(site):
+@pytest.mark.parametrize("keeps_identity", [False, True])
+def test_archive_vanishes_while_the_cluster_is_down(site, keeps_identity):
     cluster = site.primary(count=1)
     node = cluster.nodes[0]
     assert site.client(node.port)("SET key value") == "OK"
     wait_until_archived(cluster)
     node.kill()
-    for name in site.storage.names():
+    kept = {name for name in site.storage.names() if keeps_identity and name.startswith("identity")}
+    for name in set(site.storage.names()) - kept:
         site.storage.delete(name)
     client = site.client(node.start().wait_until_serving().port)
     wait_for_archive_error(cluster, "archive is not at")
     assert "failing" in site.run("archive", "status", "-p", cluster.port, code=1).stdout
-    assert not site.storage.names()
+    assert set(site.storage.names()) == kept
     # On purpose.
     assert [client("CONFIG", "SET", "archive-url", url) for url in ("", site.storage.url)] == ["OK", "OK"]
     site.compare_with_latest(cluster)
