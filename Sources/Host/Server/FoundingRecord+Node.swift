@@ -9,7 +9,7 @@ extension FoundingRecord {
         guard let path = existingPath, !configuration.join else { return }
         let fact = "the directory holds no data, but this node has been a member of a cluster"
         let remedy =
-            "Mount its volume, or restore a backup. To start afresh with an empty cluster, delete \(path)"
+            "Check the path of dir, mount its volume, or restore a backup. To start afresh with an empty cluster, delete \(path)"
         guard !configuration.foundsAlone else {
             throw NodeStartError("\(fact). \(remedy)", in: configuration.dir)
         }

@@ -95,7 +95,8 @@ extension NodeHost {
         try requireFiles(
             in: places.directory, configuration, isLogEmpty: recovered.isEmpty, hasPeers: hasPeers)
         let founding = FoundingRecord(
-            node: configuration.nodeName, directory: configuration.dir, configurationFile: file)
+            node: configuration.nodeName, port: Int(configuration.port),
+            directory: configuration.dir, configurationFile: file)
         if Engine.isInNoCluster(recovered.nodeRecords) {
             try founding.restrain(&configuration, log)
             configuration.foundingDelay = foundingDelay(among: configuration.members)

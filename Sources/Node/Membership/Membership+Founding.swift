@@ -189,6 +189,9 @@ extension Membership {
                 && peers.links[$0].applicant?.membership == .bound
         }
         if isElsewhere { return "it has data: it belongs to a cluster already" }
+        if peers.isLinked(peer.id), peer.hello?.membership == .mute {
+            return "it is running, but refuses to take part: its log has the reason"
+        }
         return peer.connectionError.isEmpty ? "not reachable" : peer.connectionError
     }
 }

@@ -1,5 +1,6 @@
 """Empty data directories found no second cluster, and nodes with one address count as one machine."""
 
+import contextlib
 import glob
 import json
 import os
@@ -82,6 +83,27 @@ def test_single_node(site):
     shutil.rmtree(node.dir)
     os.remove(record)
     assert call(node.start().ready().port, "DBSIZE") == b":0"
+
+
+def test_relative_directory_and_another_working_directory(site):
+    node = site.node("single", "dir data")
+    with contextlib.chdir(site.dir):
+        node.start().ready().stop()
+    os.mkdir(site.path("elsewhere"))
+    with contextlib.chdir(site.path("elsewhere")):
+        assert "has been a member of a cluster" in node.refusal()
+
+
+def test_one_founder_keeps_its_record(site):
+    members = site.cluster(3)
+    for node in members:
+        node.ready()
+    take_volumes(members)
+    for path in glob.glob(site.path("n[12]-*.founded")):
+        os.remove(path)
+    for node in members:
+        node.start()
+    wait(lambda: "refuses to take part" in members[0].log(), "the others name the node that is in the way", 40)
 
 
 def test_places_of_the_record(site):

@@ -11,7 +11,8 @@ internal import Glibc
 /// 3. beside the data directory.
 ///
 /// In the last two places its name includes a checksum of the directory's path, because nodes may share a
-/// configuration file and a name.
+/// configuration file and a name. A relative path leads to an empty directory whenever the node is started from another
+/// place, so beside the configuration file the checksum is then that of the file, the relative path and the port.
 public struct FoundingRecord {
     /// The environment variable with which a service or a container chooses the file.
     public static let variable = "SKEIN_FOUNDING_FILE"
@@ -22,16 +23,24 @@ public struct FoundingRecord {
 
     /// - Parameters:
     ///   - node: the node's name.
-    ///   - directory: the data directory, which must exist.
+    ///   - port: its client port.
+    ///   - given: the data directory, which must exist.
     ///   - configurationFile: an absolute path; empty if there is no such file.
-    public init(node: String, directory: String, configurationFile: String) {
-        let directory = Self.absoluteKeepingLinks(directory)
-        let checksum = SipHash(key0: 0, key1: 0).hash(Array(directory.utf8).span)
-        let name = "\(node)-\(String(checksum >> 32, radix: 16)).founded"
-        let chosen = getenv(Self.variable).map { String(cString: $0) } ?? ""
-        let neighbors = [configurationFile].filter(Self.isRegularFile) + [directory]
+    public init(node: String, port: Int, directory given: String, configurationFile: String) {
+        func place(beside neighbor: String, for identity: String) -> String {
+            let checksum = SipHash(key0: 0, key1: 0).hash(Array(identity.utf8).span)
+            let name = "\(node)-\(String(checksum >> 32, radix: 16)).founded"
+            return "\(DataDirectory.parent(of: neighbor))/\(name)"
+        }
+        let directory = Self.absoluteKeepingLinks(given)
+        var places = [getenv(Self.variable).map { String(cString: $0) } ?? ""]
+        if Self.isRegularFile(configurationFile) {
+            let identity =
+                given.hasPrefix("/") ? directory : "\(configurationFile) \(given) \(port)"
+            places.append(place(beside: configurationFile, for: identity))
+        }
+        places.append(place(beside: directory, for: directory))
         let inside = TextFile.absolute(directory) + "/"
-        let places = [chosen] + neighbors.map { "\(DataDirectory.parent(of: $0))/\(name)" }
         paths = places.filter { !$0.isEmpty }.map(Self.absoluteKeepingLinks).filter {
             !(TextFile.absolute(DataDirectory.parent(of: $0)) + "/").hasPrefix(inside)
         }
