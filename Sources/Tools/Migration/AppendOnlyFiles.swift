@@ -14,7 +14,7 @@ enum AppendOnlyFiles {
         let refusal = ImportTarget.Refusal(
             description:
                 "nothing was written: \(path) belongs to Redis's append-only files, whose base file lacks the later writes. "
-                + "Start redis-server with --appendonly yes on a copy of its directory, and run skein import redis://HOST:PORT --cut-over"
+                + "Start redis-server with --appendonly yes on a copy of the directory that contains appendonlydir, and run skein import redis://HOST:PORT --cut-over"
         )
         guard !suffixes.contains(where: path.hasSuffix), !hasManifest(in: path) else {
             throw refusal

@@ -193,7 +193,7 @@ public struct RDBReader {
             return .failure(
                 Failure(
                     description:
-                        "key '\(CommandTable.clipped(name.span).text)' is \(what), which Skein does not have"
+                        "key '\(CommandTable.clipped(name.span).text)' is \(what), which Skein does not have and cannot skip. Delete such keys on the source"
                 ))
         }
         let start = offset + reader.offset
