@@ -160,6 +160,17 @@ extension Configuration {
                 "protected-mode no: everybody who reaches this machine can read and change all data"
             )
         }
+        if !requirepass.isEmpty,
+            access.users.contains(where: {
+                $0.first == Array("default".utf8) && $0.contains(Array("nopass".utf8))
+            })
+        {
+            risks.append(
+                "requirepass: it has no effect, because the rules of the user default have nopass")
+        }
+        if eviction.prefixes.contains(where: { $0.hasSuffix("*") }) {
+            risks.append("maxmemory-evict-prefixes: * is no wildcard here, but part of the prefix")
+        }
         if initialCluster.count > 0, initialCluster.count % 2 == 0 {
             risks.append(
                 "initial-cluster: \(initialCluster.count) nodes survive the loss of no more nodes "

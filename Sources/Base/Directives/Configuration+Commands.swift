@@ -60,6 +60,21 @@ extension Configuration {
         return directive.read(changed) == directive.read(self)
     }
 
+    /// Throws if a list among `arguments` (name, value, name, value ...) seems to end in a comment that was pasted from a file.
+    /// Values that the cluster has stored are not checked, since all nodes must adopt them alike.
+    public static func refuseComments(in arguments: [String]) throws(ConfigSetError) {
+        for at in stride(from: 1, to: arguments.count, by: 2) {
+            guard let directive = Directive.named(arguments[at - 1]), directive.takesWords else {
+                continue
+            }
+            let marked = words(of: arguments[at]).map { $0.hasPrefix("#") }
+            guard marked.drop(while: { $0 }).contains(true) else { continue }
+            throw .failed(
+                directive: directive.name,
+                reason: "the value seems to include a comment. Put values that begin with # first")
+        }
+    }
+
     /// Sets all of `arguments` (name, value, name, value ...), or none if one is refused.
     public mutating func set(_ arguments: [String]) throws(ConfigSetError) {
         guard arguments.count % 2 == 0 else { throw .syntax }

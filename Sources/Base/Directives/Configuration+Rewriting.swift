@@ -43,7 +43,15 @@ extension Configuration {
                         separator: " ")
                 ])
         }
-        if let users {
+        if var users {
+            // A second line for a user of an included file would keep the node from starting.
+            var included = current.access.users.map(\.first)
+            for line in lines where name(of: line) == "user" {
+                let own = (try? ConfigurationLine(Array(line.utf8)))?.words.dropFirst().first
+                if let at = included.firstIndex(of: own) { included.remove(at: at) }
+            }
+            let names = Set(included)
+            users.removeAll { names.contains($0.first) }
             replace(
                 "user",
                 with: users.map { (["user"] + $0.map { Self.quoted($0) }).joined(separator: " ") })

@@ -77,7 +77,9 @@ extension Engine {
         }
         var changed = context.configuration
         do throws(ConfigSetError) {
-            try changed.set((2..<request.count).map { request.text($0) })
+            let words = (2..<request.count).map { request.text($0) }
+            try changed.set(words)
+            try Configuration.refuseComments(in: words)
             try checkCapacity(for: changed)
             try checkArchivePlaces(of: changed, setBy: index)
         } catch {

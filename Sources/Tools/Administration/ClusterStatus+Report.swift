@@ -246,7 +246,7 @@ extension ClusterStatus.Node {
         case "snapshot-overdue":
             "\(name) cannot write snapshots, so its WAL keeps growing. Look for snapshot-failed in its log"
         case "up" where !peers.isEmpty:
-            "\(name) has no direct link to \(peers). Check the network between them"
+            "\(name) has no direct link to \(peers). Check the network between them, and look for peer-refused in their logs"
         default: nil
         }
     }

@@ -5,6 +5,7 @@ import os
 import pytest
 
 from ..harness import SERVER, run
+from ..harness.resp import call
 from .support import fields
 
 BYTE_ORDER_MARK = "\ufeff"
@@ -13,6 +14,12 @@ BYTE_ORDER_MARK = "\ufeff"
 def test_comment_after_list(site):
     refusal = site.node("n1", "maxmemory-evict-prefixes cache: # never session: keys").refusal()
     assert "maxmemory-evict-prefixes" in refusal and "a comment needs a line of its own" in refusal
+
+
+def test_comment_in_config_set(site):
+    node = site.node("n1").start().ready()
+    assert b"seems to include a comment" in call(node.port, "CONFIG", "SET", "maxmemory-evict-prefixes", "cache: # never session: keys")
+    assert call(node.port, "CONFIG", "SET", "maxmemory-evict-prefixes", "#tag: cache:") == b"+OK"
 
 
 def test_include_pattern(site):
@@ -28,6 +35,24 @@ def test_include_pattern(site):
     for name in "absent/*.conf", "absent.conf":
         refusal = site.node("n2", "include " + name).refusal()
         assert "No such file or directory" in refusal and "working directory" in refusal, refusal
+
+
+def test_rewrite_with_included_users(site):
+    node = site.node("n1", "include " + site.file("users.conf", "user bob on >secret ~* +@all\n"), "user eve on >secret ~* +@all")
+    client = node.start().ready().client()
+    client.ok("ACL", "SETUSER", "new", "on", ">secret")
+    client.ok("CONFIG", "REWRITE")
+    run(SERVER, node.file, "--check-config")
+    assert [line.split()[1] for line in run("grep", "^user", node.file).splitlines()] == ["default", "eve", "new"]
+
+
+@pytest.mark.parametrize("lines, warning", [
+    (["requirepass secret", "user default on nopass ~* +@all"], "requirepass: it has no effect"),
+    (["maxmemory-evict-prefixes cache:*"], "* is no wildcard")])
+def test_lines_without_the_intended_effect(site, lines, warning):
+    node = site.node("n1", *lines)
+    node.write()
+    assert warning in run(SERVER, node.file, "--check-config")
 
 
 def test_acl_file_of_valkey(site):
