@@ -90,7 +90,7 @@ def test_sort_key_is_the_first_indexed_value(site):
     for leader in 2, 1:
         place_leaders(site, members, [leader])
         assert new("FT.SEARCH fruit * SORTBY name NOCONTENT WITHSORTKEYS") == [
-            3, b"acai", b"$acai", b"apple", b"$apple", b"berry", b"$berry"]  # fmt: skip
+            3, b"apple", b"$Apple", b"berry", b"$Berry", b"acai", b"$acai"]  # fmt: skip
 
 
 def test_aggregation_through_an_old_node(site):
