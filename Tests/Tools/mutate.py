@@ -32,11 +32,12 @@ CONTROL = "none"
 
 # Without optimisation across modules a module's interface says nothing about its bodies: what imports a
 # mutated module need not be built again.
-BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim",
+# Mutated code may cause warnings, which SKEIN_CI=1 would turn into errors.
+BUILD = ["env", "SKEIN_CI=0", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim",
          "-debug-info-format", "none", "-Xswiftc", "-disable-cmo"]
 UNIT_TESTS = os.path.join(COPY, ".build", "debug", "skeinPackageTests.xctest")
-UNIT_BUILD = ["env", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=ArchiveTests,EngineTests", "SKEIN_DEBUG=1", "swift", "build", "--product", "skeinPackageTests",
-              "-debug-info-format", "none"]
+UNIT_BUILD = ["env", "SKEIN_CI=0", "LD_PRELOAD=libmimalloc.so", "SKEIN_ONLY=ArchiveTests,EngineTests", "SKEIN_DEBUG=1", "swift", "build",
+              "--product", "skeinPackageTests", "-debug-info-format", "none"]
 
 # What is played, in turn, with the share of the time that it may take at most. Cheap ones first: a short
 # exploration and all scenarios take less than two minutes.
