@@ -452,9 +452,17 @@ public struct Route: ~Copyable {
         arguments: [UInt8]
     ) -> UInt64 {
         if queue != .writes { lastRequeuedRead = reads.next }
-        return self[queue == .writes ? .writes : .reads].append(
+        let queue: OriginQueue = queue == .writes ? .writes : .reads
+        let isFirst = self[queue].isEmpty
+        let number = self[queue].append(
             item, kind, after: previous, flags: flags, database: database, slotsEnd: slotsEnd,
             arguments: arguments)
+        // A pipeline that now alternates between groups is resent one command at a time, which can take longer than the timeout.
+        let repliedAt = progressAt
+        if isFirst, repliedAt > item.queuedAt {
+            self[queue].extendTimeout(queuedAfter: Instant(nanoseconds: .min), now: repliedAt)
+        }
+        return number
     }
 
     // MARK: Large commands

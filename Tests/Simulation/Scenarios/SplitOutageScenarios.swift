@@ -48,6 +48,10 @@ extension Scenario {
             "split-late-library",
             "FUNCTION LOAD reaches a group after its split: both halves get the library",
             play: splitBeforeLoad),
+        Scenario(
+            "split-long-pipeline",
+            "a pipeline meets a split, and resending it takes longer than request-timeout: no command fails",
+            options: slowTurns, play: splitUnderLongPipeline),
     ]
 
     private static func hasLogged(_ stage: Stage, _ node: Int, _ text: String) -> Bool {
@@ -180,6 +184,28 @@ extension Scenario {
         stage.send(1, ClientCommand("RPUSH", list, "second"))
         let lengths = try stage.awaitReplies(1)
         try stage.expect(lengths == [.integer(1), .integer(2)], "the list grew to \(lengths)")
+    }
+
+    private static func slowTurns() -> SwarmOptions {
+        var options = threeNodes()
+        options.turn = .milliseconds(10) ... .milliseconds(10)
+        return options
+    }
+
+    private static func splitUnderLongPipeline(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let origin = stage.others(than: leader)[0]
+        try stage.connect(1, to: origin)
+        stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
+        stage.send(1, (0..<300).map { ClientCommand("SET", key("k", in: $0 % 2 * 7), "\($0)") })
+        let end = stage.simulation.now + stage.simulation.options.requestTimeout
+        stage.pass(.milliseconds(100))
+        try split(stage, 1, at: 4, through: leader)
+        try awaitGroup(stage, 2)
+        stage.simulation.network.releaseStash(from: origin, to: leader, now: stage.simulation.now)
+        let error = try stage.awaitReplies(1, within: .seconds(60)).first(where: \.isError)
+        try stage.expect(error == nil, "a write: \(error?.summary ?? "")")
+        stage.met("pipelines beyond the timeout", times: stage.simulation.now > end ? 1 : 0)
     }
 
     /// One of two groups whose leader does not lead the system group.
