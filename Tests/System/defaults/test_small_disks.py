@@ -41,6 +41,7 @@ def overwrite(site, count, disk_megabytes, data_megabytes, value_bytes, seconds)
     parallel(write, cluster.nodes)
     for node in cluster.nodes:
         assert "log-disk-full" not in node.log() and "snapshot-failed" not in node.log(), node.log()[-3000:]
+        assert not seconds or "group-split" not in node.log(), "the disk has seemed smaller than it is"
     wait(lambda: all(call(node.port, "SKEIN.HEALTH") == b"$healthy" for node in cluster.nodes), "all nodes have caught up", 60)
 
 

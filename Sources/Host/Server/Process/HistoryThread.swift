@@ -34,21 +34,21 @@ final class HistoryThread: Sendable {
             // It is not known how much of an earlier process's file is still needed.
             var writer = Writer(file: file, log: log, growth: (fileBytes ?? 0) / 2)
             var checkAt = UInt64(0)
-            var checks = 0
+            var foreignBytes: [Int] = []
             while !state.withLock({ $0.isStopping }) {
                 if monotonicNanoseconds() >= checkAt {
                     if let store { store.watch.check(store.condition, log) }
-                    if checks.isMultiple(of: 3) {
-                        let own = Self.bytes(in: directory.path)
-                        let cold = Self.bytes(in: directory.path(of: StoreDirectory.name)).all
-                        let taken = (directory.totalBytes ?? 0) - (directory.freeBytes ?? 0)
-                        let others = max(0, taken - own.all - cold)
-                        state.withLock {
-                            $0.directoryBytes = (own.all + cold, own.snapshots + cold, cold, others)
-                        }
+                    let own = Self.bytes(in: directory.path)
+                    let cold = Self.bytes(in: directory.path(of: StoreDirectory.name)).all
+                    let taken = (directory.totalBytes ?? 0) - (directory.freeBytes ?? 0)
+                    // A snapshot that is being deleted has no name, but still takes space. One such sample would shrink the WAL
+                    // and split groups.
+                    foreignBytes = foreignBytes.suffix(2) + [max(0, taken - own.all - cold)]
+                    let others = foreignBytes.min() ?? 0
+                    state.withLock {
+                        $0.directoryBytes = (own.all + cold, own.snapshots + cold, cold, others)
                     }
                     checkAt = monotonicNanoseconds() + Self.second
-                    checks += 1
                 }
                 writer.writeBacklog(of: state, deadline: checkAt)
             }
