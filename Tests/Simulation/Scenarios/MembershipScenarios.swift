@@ -33,6 +33,10 @@ extension Scenario {
             "wiped founders without a record found nothing while a later member reaches one of them",
             options: withSpares, play: wipedFounders),
         Scenario(
+            "wiped-founders-late-member",
+            "the same when the founders have seen each other's empty directories before",
+            options: withSpares, play: wipedFoundersAndLateMember),
+        Scenario(
             "interrupted-genesis", "power fails at every moment of the first start",
             play: interruptedGenesis),
         Scenario(
@@ -107,9 +111,9 @@ extension Scenario {
     }
 
     /// Takes the volumes of the three founders away, starts them, and expects no cluster. Then gives the volumes back.
-    private static func startWithoutVolumes(_ stage: Stage, beforeStart: () -> Void)
-        throws(ScenarioError)
-    {
+    private static func startWithoutVolumes(
+        _ stage: Stage, beforeStart: () -> Void, afterStart: () -> Void = {}
+    ) throws(ScenarioError) {
         let founders = (1...3).map { stage.simulation.nodes[$0] }
         try stage.call(1, to: try stage.waitForLeader(), ClientCommand("SET", "m", "1"))
         for node in founders { stage.kill(node.number) }
@@ -119,6 +123,7 @@ extension Scenario {
         beforeStart()
         let foundings = founders.map { $0.eventCounts["bootstrap"] }
         for node in founders { stage.start(node.number) }
+        afterStart()
         stage.pass(.seconds(10))
         try stage.expect(
             founders.map { $0.eventCounts["bootstrap"] } == foundings,
@@ -138,6 +143,16 @@ extension Scenario {
     }
 
     private static func wipedFounders(_ stage: Stage) throws(ScenarioError) {
+        try wipeFounders(stage, survivorDelay: nil)
+    }
+
+    private static func wipedFoundersAndLateMember(_ stage: Stage) throws(ScenarioError) {
+        // The founders repeat their hellos every second, and the next one would come too late.
+        try wipeFounders(stage, survivorDelay: .milliseconds(2200))
+    }
+
+    private static func wipeFounders(_ stage: Stage, survivorDelay: Interval?) throws(ScenarioError)
+    {
         let simulation = stage.simulation
         _ = try stage.waitForLeader()
         simulation.join()
@@ -146,11 +161,16 @@ extension Scenario {
             throw .broken("no node has joined")
         }
         try startWithoutVolumes(stage) {
-            for node in 1...3 { simulation.nodes[node].foundingDelay = .seconds(2) }
+            for node in 1...3 { simulation.nodes[node].foundingDelay = .milliseconds(2500) }
             for node in 1...2 {
                 stage.block(from: survivor, to: node)
                 stage.block(from: node, to: survivor)
             }
+            if survivorDelay != nil { stage.freeze(survivor) }
+        } afterStart: {
+            guard let survivorDelay else { return }
+            stage.pass(survivorDelay)
+            stage.thaw(survivor)
         }
     }
 

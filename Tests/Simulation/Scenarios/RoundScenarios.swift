@@ -26,12 +26,22 @@ extension Scenario {
             "round-fallback",
             "rounds go to one of two followers, and to the other one soon after the first has frozen",
             options: { virtualMachines(3) }, play: roundFallback),
+        Scenario(
+            "round-stays-open",
+            "a write is sent while reads gather behind two rounds: its reply confirms none of these reads",
+            options: quickTurns, play: roundStaysOpen),
     ]
 
     private static func virtualMachines(_ count: Int) -> SwarmOptions {
         var options = threeNodes()
         options.nodes = count
         options.virtualMachines = Array(1...count)
+        return options
+    }
+
+    private static func quickTurns() -> SwarmOptions {
+        var options = virtualMachines(3)
+        options.turn = .microseconds(5) ... .microseconds(5)
         return options
     }
 
@@ -129,6 +139,38 @@ extension Scenario {
                 from: follower, to: leader, now: stage.simulation.now)
         }
         try stage.expect(try stage.awaitReplies(3) == [value], "the leader's GET has failed")
+    }
+
+    private static func roundStaysOpen(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let followers = stage.others(than: leader)
+        for client in 1...4 { try stage.call(client, to: leader, get) }
+        stage.pass(.milliseconds(20))
+        for follower in followers {
+            stage.simulation.network.stash(.appends, from: leader, to: follower)
+        }
+        func appends() -> Int {
+            followers.map { stage.simulation.network.stashed(from: leader, to: $0) }.max() ?? 0
+        }
+        for client in 1...2 {
+            stage.send(client, get)
+            try stage.wait("a round") { appends() >= client }
+        }
+        stage.send(3, get)
+        stage.pass(.microseconds(500))
+        try stage.expect(appends() == 2, "a round was sent while reads could still join it")
+        stage.met("reads behind two rounds")
+        stage.send(4, ClientCommand("SET", "y", "1"))
+        try stage.wait("the write's append") { appends() >= 3 }
+        // A follower that gets all appends at once replies with the round of the last.
+        for follower in followers {
+            stage.simulation.network.releaseStash(
+                from: leader, to: follower, now: stage.simulation.now)
+        }
+        for client in 1...3 {
+            try stage.expect(try stage.awaitReplies(client) == [.null], "a GET has failed")
+        }
+        try stage.expect(try stage.awaitReplies(4) == [.simple("OK")], "the SET has failed")
     }
 
     private static func roundFallback(_ stage: Stage) throws(ScenarioError) {

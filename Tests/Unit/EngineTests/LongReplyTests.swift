@@ -58,6 +58,26 @@ import Testing
         #expect(cluster.run(until: { keptBytes(cluster) == [0, 0, 0] && cluster.isConverged() }))
     }
 
+    @Test func `the long reply to a client that was blocked is freed too`() throws {
+        let cluster = try EngineCluster.formed()
+        let client = try cluster.open(cluster.follower())
+        cluster.send("BLPOP jobs 0\r\n", client)
+        cluster.run(milliseconds: 50)
+        _ = try sendUnheard("", in: cluster)
+        let pusher = try cluster.open(try #require(cluster.leader()))
+        #expect(cluster.expect(":1\r\n", to: command("RPUSH", "jobs", Self.job), pusher) == nil)
+        cluster.replace = nil
+        cluster.breakWires(try #require(cluster.leader()), cluster.follower())
+        var (reply, mostKept) = ("", 0)
+        let isDelivered = cluster.run {
+            mostKept = max(mostKept, keptBytes(cluster).max() ?? 0)
+            reply += cluster.output(client)
+            return reply.hasSuffix(Self.job + "\r\n")
+        }
+        #expect(isDelivered && mostKept > Self.job.utf8.count)
+        #expect(cluster.run(until: { keptBytes(cluster) == [0, 0, 0] && cluster.isConverged() }))
+    }
+
     @Test func `a long reply that only repeats stored data is not kept`() throws {
         let cluster = try EngineCluster.formed()
         try fill(cluster)

@@ -95,9 +95,15 @@ import Testing
         #expect(cluster.run(until: { cluster.nodes[later].process?.engine.muteReason == nil }))
         for node in 0..<2 { cluster.stop(node) }
         try cluster.start(2)
-        #expect(cluster.run(until: { cluster.nodes[2].process?.engine.muteReason != nil }))
+        #expect(
+            cluster.run(until: {
+                cluster.nodes[2].process?.engine.muteReason?.contains("already belongs") == true
+            }))
+        // Otherwise that member would welcome it.
+        cluster.stop(later)
         for node in 0..<2 { try cluster.start(node) }
         #expect(cluster.run(until: { cluster.nodes[2].process?.engine.memberIDs.count == 4 }))
+        #expect(cluster.nodes[2].process?.engine.muteReason == nil)
         #expect(cluster.nodes[2].id == NodeID(3))
     }
 
