@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import time
 
 import pytest
 
@@ -27,7 +28,13 @@ def test_deleting_keys_ends_a_merge_on_a_full_disk(site):
         with open(node.dir + ".log") as log:
             return log.read().count("snapshot-failed id=g3")
 
+    def is_settled():
+        free = shutil.disk_usage(node.dir).free
+        time.sleep(0.5)
+        return client.info("persistence")["rdb_bgsave_in_progress"] == "0" and shutil.disk_usage(node.dir).free == free
+
     assert all(map(writes, range(360))), "the disk is full too early"
+    wait(is_settled, "the snapshots that these writes have caused are written")
     with open(node.dir + "/ballast", "w") as file:
         os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.dir).free - (5 << 20))
     wait(lambda: client("SKEIN.MERGE", 1, 2) == 0, "the node counts the ballast as space of its own")
