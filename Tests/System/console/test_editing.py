@@ -39,7 +39,7 @@ def press(browser, label):
 
 
 def keeps_field_expiry(client, browser):
-    client.many([["DEL", "k"], ["HSET", "k", "f", 1], ["HEXPIRE", "k", 5000, "FIELDS", 1, "f"], ["EXPIRE", "k", 9000]])
+    client.many([["DEL", "k"], ["HSET", "k", "f", 1], ["HEXPIRE", "k", 5039, "FIELDS", 1, "f"], ["EXPIRE", "k", 9000]])
     times = client("PEXPIRETIME k"), client("HPEXPIRETIME k FIELDS 1 f")
     browser.open_key(b"k")
     for field, value in ("f", "2"), ("g", "3"):
