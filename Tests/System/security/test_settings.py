@@ -270,6 +270,17 @@ def test_starting_node_obeys_no_anonymous_client(site):
         assert (admin("ACL", "USERS"), value(admin, "auto-split"), value(admin, "replication-factor")) == (("*", [b"$default"]), "yes", "3")
 
 
+def test_stream_of_changes_does_not_delay_another(site):
+    node = site.cluster(3)[0]
+    admin, busy = node.client(), node.client()
+    busy.send(b"".join(b"ACL SETUSER u%d\r\n" % number for number in range(1000)))
+    busy.reply()
+    for _ in range(5):
+        before = len(admin("ACL", "USERS")[1])
+        admin.ok("ACL", "SETUSER", "u0", "on")
+        assert len(admin("ACL", "USERS")[1]) - before < 50
+
+
 def test_deleted_user_cannot_recreate_itself(site):
     members = site.cluster(3)
     admin, rule = members[0].client(), b"ACL SETUSER bad on >x ~* +@all\r\n"

@@ -354,7 +354,8 @@ extension Membership {
             let isDrafting =
                 current.values[ClusterSettings.usersDraftKey] != nil
                 && now < settings.adoptedAt + .seconds(1)
-            return isBusy || isDrafting ? .pending : .mayBegin
+            return settings.takeTurn(owner, isFree: !isBusy && !isDrafting, now: now)
+                ? .mayBegin : .pending
         }
         settings.pending[at].askedAt = now
         settings.pending[at].advance(in: current)
@@ -412,6 +413,7 @@ extension Membership {
     /// Forgets the change of a client whose command ends. Returns its result if it is committed, and whether it may still be.
     @discardableResult
     public mutating func endChange(of owner: SessionID) -> (result: Int?, wasSent: Bool) {
+        settings.waiting.removeAll { $0.owner == owner }
         guard let at = settings.pending.firstIndex(where: { $0.owner == owner }) else {
             return (nil, false)
         }

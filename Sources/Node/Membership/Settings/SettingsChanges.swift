@@ -43,6 +43,8 @@ public struct SettingsChanges {
 
     /// At most one of them is not committed: more would only conflict with each other.
     var pending: [Pending] = []
+    /// The owners that wait to begin a change, oldest first, and when each last asked.
+    var waiting: [(owner: SessionID?, askedAt: Instant)] = []
     /// The configuration as this node's files gave it.
     public var file: Configuration {
         didSet { fileUsers = (try? UserTable(file))?.encoded }
@@ -69,5 +71,15 @@ public struct SettingsChanges {
         self.file = file
         fileUsers = (try? UserTable(file))?.encoded
         mustReset = file.access.resets
+    }
+
+    /// Whether an owner may begin a change. Owners take turns, so that a stream of changes cannot delay a revocation.
+    mutating func takeTurn(_ owner: SessionID?, isFree: Bool, now: Instant) -> Bool {
+        waiting.removeAll { $0.owner != owner && $0.askedAt + .seconds(1) < now }
+        let at = waiting.firstIndex { $0.owner == owner } ?? waiting.count
+        let mayBegin = isFree && at == 0
+        waiting.replaceSubrange(
+            at..<min(at + 1, waiting.count), with: mayBegin ? [] : [(owner, now)])
+        return mayBegin
     }
 }
