@@ -223,6 +223,12 @@ def test_dropping_spares_skipped_documents(site):
     assert "SKIPINITIALSCAN" in client("FT.DROPINDEX new DD")
     assert client("DBSIZE") == 5
 
+    # The other groups' copies of the catalog have no names to tell this index from the first.
+    assert client("FT.CREATE second PREFIX 1 s: SKIPINITIALSCAN SCHEMA n NUMERIC") == "OK"
+    write_all(client, [["HSET", "s:%d" % n, "n", n] for n in range(10)])
+    assert client("FT.ALTER second SKIPINITIALSCAN SCHEMA ADD m NUMERIC") == "OK"
+    assert found(client, "second") == keys("s", range(10))
+
 
 @variants("groups", [4])
 def test_skipped_keys_beside_other_changes(site, groups):

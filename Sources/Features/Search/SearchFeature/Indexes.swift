@@ -131,16 +131,10 @@ public enum Indexes {
     private static func skipScans(since before: IndexCatalog, _ context: inout CommandContext) {
         guard !context.keyspace.isSpeculating else { return }
         for entry in context.keyspace[IndexCatalog.self].entries
-        where entry.definition.skipsInitialScan && before.entry(id: entry.id) == nil
+        where entry.definition.skipsInitialScan && !entry.definition.isAltered
+            && before.entry(id: entry.id) == nil
             && Int64(clamping: entry.id) > context.now - 60_000
         {
-            // `FT.ALTER` adds fields under a new id, and must keep the documents that are indexed already.
-            if let former = before.entry(named: entry.name)?.definition, former.skipsInitialScan,
-                former.arguments.count < entry.definition.arguments.count,
-                entry.definition.arguments.starts(with: former.arguments)
-            {
-                continue
-            }
             (context.derivedStateIfNeeded() as? Indexer)?.skipScan(
                 of: entry.id, in: context.keyspace)
         }

@@ -23,8 +23,8 @@ extension Invocation {
             }
             let definition = try entry.definition.adding(
                 arguments[(skipsScan ? 5 : 4)...],
-                // Replicas of version 7 would take the altered index for a new one, and leave out all keys.
-                keepsSkipping: skipsScan && context.cluster.clusterVersion >= 8)
+                keepsSkipping: skipsScan
+                    && context.cluster.clusterVersion >= IndexDefinition.alteredSince)
             return SingleStep(
                 .change(Indexes.put(definition, named: entry.name, replacing: entry.id)))
         case .drop:

@@ -18,12 +18,19 @@ public final class IndexDefinition {
     public private(set) var filter: IndexFilter?
     /// `SKIPINITIALSCAN` concerns only the creation, so it is removed from `arguments`, from which copies of the index are made.
     public private(set) var skipsInitialScan = false
+    /// Whether `FT.ALTER` has made it from one that `skipsInitialScan`. It is built from all keys, unlike the original.
+    public private(set) var isAltered = false
     /// Options such as `NOHL`, which save memory in Redis and change nothing here.
     public private(set) var hints: [String] = []
     public private(set) var attributes: [Attribute] = []
     private(set) var scorePath: JSONPath?
     private(set) var stopwords = Tokenizer.defaultStopwords
     private var numbers: [[UInt8]: Int] = [:]
+
+    /// The cluster version from which replicas know `isAltered`.
+    public static let alteredSince: UInt32 = 8
+    /// Stands for `isAltered` in `encoded`. No command accepts it.
+    private static let alteredMark = Array("ALTERED".utf8)
 
     /// Parses `[option ...] SCHEMA field ...`.
     public init(_ arguments: [[UInt8]]) throws(SearchError) {
@@ -100,6 +107,7 @@ public final class IndexDefinition {
         guard extended.number(of: first.name) == attributes.count else {
             throw SearchError("The field `\(first.identifier.excerpt)` is named like an option")
         }
+        extended.isAltered = extended.skipsInitialScan
         return extended
     }
 
@@ -122,7 +130,8 @@ public final class IndexDefinition {
     /// The form that the log and snapshots have.
     public var encoded: [UInt8] {
         var bytes = ByteBuffer()
-        bytes.append(strings: (skipsInitialScan ? [Array("SKIPINITIALSCAN".utf8)] : []) + arguments)
+        let options = skipsInitialScan ? [Array("SKIPINITIALSCAN".utf8)] : []
+        bytes.append(strings: (isAltered ? [Self.alteredMark] : []) + options + arguments)
         return bytes.copyBytes()
     }
 
@@ -130,6 +139,9 @@ public final class IndexDefinition {
     public static func decoding(_ bytes: Span<UInt8>) -> IndexDefinition? {
         var reader = ByteReader(bytes)
         guard let arguments = try? reader.readStrings() else { return nil }
-        return try? IndexDefinition(arguments)
+        let isAltered = arguments.first == alteredMark
+        let definition = try? IndexDefinition(Array(arguments.dropFirst(isAltered ? 1 : 0)))
+        definition?.isAltered = isAltered
+        return definition
     }
 }
