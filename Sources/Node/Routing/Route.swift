@@ -459,9 +459,7 @@ public struct Route: ~Copyable {
             arguments: arguments)
         // A pipeline that now alternates between groups is resent one command at a time, which can take longer than the timeout.
         let repliedAt = progressAt
-        if isFirst, repliedAt > item.queuedAt {
-            self[queue].extendTimeout(queuedAfter: Instant(nanoseconds: .min), now: repliedAt)
-        }
+        if isFirst, repliedAt > item.queuedAt { self[queue].restartTimeout(at: repliedAt) }
         return number
     }
 

@@ -513,9 +513,12 @@ public struct CommandQueue: ~Copyable {
     /// progress, and so does each piece of a long reply.
     var awaitedInVainSince: Instant? { oldestAwaited.map { max($0.queuedAt, repliedAt) } }
 
-    /// Restarts the timeout, but not the retransmissions, unless the oldest command was queued before `limit`.
+    /// Restarts the timeout, but not the retransmissions.
+    mutating func restartTimeout(at time: Instant) { repliedAt = time }
+
+    /// Restarts the timeout, unless the oldest command was queued before `limit`.
     mutating func extendTimeout(queuedAfter limit: Instant, now: Instant) {
-        if let oldest = oldestAwaited, oldest.queuedAt > limit { repliedAt = now }
+        if let oldest = oldestAwaited, oldest.queuedAt > limit { restartTimeout(at: now) }
     }
 
     /// Counts the commands that sessions wait for.
