@@ -61,17 +61,22 @@ extension Configuration {
     }
 
     /// Throws if a list among `arguments` (name, value, name, value ...) seems to end in a comment that was pasted from a file.
+    /// These lists have no quotes, so words with a comment marker are values if no plain word follows them.
     /// Values that the cluster has stored are not checked, since all nodes must adopt them alike.
     public static func refuseComments(in arguments: [String]) throws(ConfigSetError) {
         for at in stride(from: 1, to: arguments.count, by: 2) {
             guard let directive = Directive.named(arguments[at - 1]), directive.takesWords else {
                 continue
             }
-            let marked = words(of: arguments[at]).map { $0.hasPrefix("#") }
-            guard marked.drop(while: { $0 }).contains(true) else { continue }
+            let marked = words(of: arguments[at]).map {
+                ConfigurationLine.resemblesComment(Array($0.utf8))
+            }
+            guard marked.drop(while: { !$0 }).contains(false) else { continue }
             throw .failed(
                 directive: directive.name,
-                reason: "the value seems to include a comment. Put values that begin with # first")
+                reason:
+                    "the value seems to include a comment. Put values last if they contain #, or begin with ; or //"
+            )
         }
     }
 

@@ -14,10 +14,7 @@ extension Configuration {
     {
         var lines = ConfigurationLine.all(in: text).map { String(decoding: $0, as: UTF8.self) }
         if lines.last == "" { lines.removeLast() }
-        func name(of line: String) -> String {
-            let word = Self.words(of: line)[0].asciiLowercased()
-            return Directive.named(word)?.mainName ?? word
-        }
+        func name(of line: String) -> String { Self.directiveName(of: line) }
         func replace(_ directive: String, with new: [String]) {
             let last = lines.lastIndex { name(of: $0) == directive }
             // An included file could override a line in front of it.
@@ -45,18 +42,29 @@ extension Configuration {
         }
         if var users {
             // A second line for a user of an included file would keep the node from starting.
-            var included = current.access.users.map(\.first)
-            for line in lines where name(of: line) == "user" {
-                let own = (try? ConfigurationLine(Array(line.utf8)))?.words.dropFirst().first
-                if let at = included.firstIndex(of: own) { included.remove(at: at) }
-            }
-            let names = Set(included)
-            users.removeAll { names.contains($0.first) }
+            let included = Set(current.usersIncluded(by: text))
+            users.removeAll { included.contains($0.first ?? []) }
             replace(
                 "user",
                 with: users.map { (["user"] + $0.map { Self.quoted($0) }).joined(separator: " ") })
         }
         return lines.map { $0 + "\n" }.joined()
+    }
+
+    /// The names of the users that come from included files, given the text of this configuration's main file.
+    public func usersIncluded(by text: String) -> [[UInt8]] {
+        var included = access.users.compactMap(\.first)
+        for line in ConfigurationLine.all(in: text)
+        where Self.directiveName(of: String(decoding: line, as: UTF8.self)) == "user" {
+            let own = (try? ConfigurationLine(line))?.words.dropFirst().first
+            if let at = included.firstIndex(where: { $0 == own }) { included.remove(at: at) }
+        }
+        return included
+    }
+
+    private static func directiveName(of line: String) -> String {
+        let word = words(of: line)[0].asciiLowercased()
+        return Directive.named(word)?.mainName ?? word
     }
 
     private static func quoted(value: [UInt8]) -> String {

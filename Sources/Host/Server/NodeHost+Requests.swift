@@ -1,3 +1,4 @@
+internal import Access
 internal import DataFiles
 internal import Directives
 internal import Engine
@@ -11,12 +12,7 @@ extension NodeHost {
         let configuration = engine.configuration
         do {
             switch request {
-            case .rewriteConfiguration(let users):
-                let text = configuration.rewriting(
-                    try TextFile.read(configurationFile),
-                    of: try ServerCommand.unchecked(configurationFile), users: users)
-                try TextFile.replace(configurationFile, with: Array(text.utf8))
-                say(.notice, "configuration-rewritten file=\(configurationFile)")
+            case .rewriteConfiguration(let users): return try rewrite(configuration, users: users)
             case .loadCredentials(let changed): try reloadCredentials(changed)
             case .readUsers: return .done(try TextFile.bytes(configuration.access.file))
             case .writeUsers(let text): try TextFile.replace(configuration.access.file, with: text)
@@ -33,5 +29,26 @@ extension NodeHost {
             }
             return .done([])
         } catch { return .failed("\(error)") }
+    }
+
+    /// CONFIG REWRITE. It changes no included file, so it fails if a user there is out of date.
+    private func rewrite(_ configuration: Configuration, users: [[[UInt8]]]?) throws -> HostReply {
+        let text = try TextFile.read(configurationFile)
+        let filed = try ServerCommand.unchecked(configurationFile)
+        let rewritten = configuration.rewriting(text, of: filed, users: users)
+        try TextFile.replace(configurationFile, with: Array(rewritten.utf8))
+        say(.notice, "configuration-rewritten file=\(configurationFile)")
+        guard let users else { return .done([]) }
+        let saved = try UserTable(filed)
+        let current = try UserTable(
+            lines: users, password: configuration.requirepass, hasAllChannels: false)
+        let stale = filed.usersIncluded(by: text).filter {
+            saved[$0]?.rules.words != current[$0]?.rules.words
+        }
+        guard !stale.isEmpty else { return .done([]) }
+        let names = stale.map { String(decoding: $0, as: UTF8.self) }
+        return .failed(
+            "all was saved, except for these users, whose lines are in an included file: \(names.joined(separator: ", ")). Remove those lines, and try again"
+        )
     }
 }

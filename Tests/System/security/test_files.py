@@ -18,8 +18,9 @@ def test_comment_after_list(site):
 
 def test_comment_in_config_set(site):
     node = site.node("n1").start().ready()
-    assert b"seems to include a comment" in call(node.port, "CONFIG", "SET", "maxmemory-evict-prefixes", "cache: # never session: keys")
-    assert call(node.port, "CONFIG", "SET", "maxmemory-evict-prefixes", "#tag: cache:") == b"+OK"
+    for start in "cache: #", "cache:#", "cache: ;", "cache: //", "#":
+        assert b"seems to include a comment" in call(node.port, "CONFIG", "SET", "maxmemory-evict-prefixes", start + " never session: keys")
+    assert call(node.port, "CONFIG", "SET", "maxmemory-evict-prefixes", "cache: #tag: user#") == b"+OK"
 
 
 def test_include_pattern(site):
@@ -44,6 +45,9 @@ def test_rewrite_with_included_users(site):
     client.ok("CONFIG", "REWRITE")
     run(SERVER, node.file, "--check-config")
     assert [line.split()[1] for line in run("grep", "^user", node.file).splitlines()] == ["default", "eve", "new"]
+    for change in ("SETUSER", "bob", "off"), ("DELUSER", "bob"):
+        client("ACL", *change)
+        assert b"except for these users, whose lines are in an included file: bob" in client("CONFIG", "REWRITE")
 
 
 @pytest.mark.parametrize("lines, warning", [
