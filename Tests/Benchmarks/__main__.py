@@ -5,7 +5,7 @@ import sys
 
 MODES = {
     "--archive": "archive:main", "--etcd": "etcd:main", "--eviction": "eviction:main", "--failover": "failover:main",
-    "--groups-table": "tables:groups_table", "--http": "gateway:main", "--import": "importing:main", "--nodes-table": "sizes:main",
+    "--groups-table": "tables:groups_table", "--http": "gateway:main", "--import": "importing:main", "--growth": "growth.main:main",
     "--overload": "overload:main", "--redis-table": "tables:redis_table", "--report": "report.main:main", "--security": "security:main",
     "--gigabytes": "gigabytes:main", "--instructions": "instructions:main", "--storage": "storage:main", "--tiering": "tiering:main",
     "--slow-pipelines": "pipelines:main",

@@ -19,18 +19,19 @@ import traceback
 from Tests.System.harness import ROOT, SERVER
 from Tests.System.harness.nodes import NEWER_SERVERS, newer_server
 from .. import quota
+from ..growth.clusters import busy_share, machine_ticks
+from ..growth.main import DEFAULTS
 from ..options import new_parser
-from ..sizes import busy_share, machine_ticks
 from ..tiering import build_keyload
 from . import pages
 
 QUICK_FOLDER = os.path.join(ROOT, ".build", "quick-report")
-SECTION_SECONDS_MAX = 1200
+SECTION_SECONDS_MAX = 2400
 # The results keep these, so that the pages can name them.
 FULL = {"rounds": 5, "seconds": 1.5, "keys": 100_000, "memory_keys": 1_000_000, "etcd_megabytes": 256, "tiered_keys": 250_000,
-        "tiered_megabytes": 200, "growth_megabytes": 50, "growth_sizes": [4, 5, 6], "growth_clients": 50, "cores": 0.1}
+        "tiered_megabytes": 200, "growth": DEFAULTS}
 QUICK = FULL | {"rounds": 1, "seconds": 0.2, "keys": 1000, "memory_keys": 20_000, "etcd_megabytes": 4, "tiered_keys": 10_000,
-                "tiered_megabytes": 32, "growth_megabytes": 1, "growth_clients": 8}
+                "tiered_megabytes": 32, "growth": DEFAULTS | {"rounds": 1, "seconds": 0.2, "quiet": 1, "clients": 8, "clients_per_node": 2}}
 
 
 def arguments():
@@ -123,7 +124,8 @@ def measure_all(options, path):
     from . import sections
 
     load_average, sizes = os.getloadavg()[0], QUICK if options.quick else FULL
-    report = {"commit": commit(options.dirty or options.quick), "machine": machine(), "versions": versions(ETCD), "sizes": sizes, "sections": {}}
+    measured = commit(options.dirty or options.quick)
+    report = {"machine": machine(), "versions": versions(ETCD), "sizes": sizes, "sections": {}}
     if options.only and (earlier := pages.load(path)):
         if different := [key for key in report if key != "sections" and report[key] != earlier[key]]:
             sys.exit("bench: the results in %s differ in: %s. Measure all sections" % (path, ", ".join(different)))
@@ -138,7 +140,7 @@ def measure_all(options, path):
         print("%s %s" % (time.strftime("%T"), name), flush=True)
         measure = getattr(sections, name.replace("-", "_"))
         if section := attempt(measure, options) or attempt(measure, options):
-            report["sections"][name] = section | {"load_average_at_start": load_average}
+            report["sections"][name] = section | {"commit": measured, "load_average_at_start": load_average}
             save(path, report)
         else:
             failed.append(name)

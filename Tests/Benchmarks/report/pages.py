@@ -10,8 +10,8 @@ from Tests.System.harness import ROOT
 from ..chart import bar_chart
 
 RESULTS = "docs/benchmarks.json"
-PAGES = "README.md", "docs/benchmarks.md"
-SECTIONS = "one-node", "three-nodes", "etcd", "groups", "failover", "memory", "growth", "tiering"
+PAGES = "README.md", "docs/benchmarks.md", "docs/operating/growth.md"
+SECTIONS = "one-node", "three-nodes", "etcd", "failover", "memory", "growth", "tiering"
 REGION = re.compile(r"(<!-- bench ([\w-]+) -->)(\n?).*?(<!-- end -->)", re.S)
 
 FOLLOWER, USUAL = "Skein, via a follower", "Redis as usually run"
@@ -79,14 +79,21 @@ def comparison(loads, *lines):
         for label, servers in loads.items() for line in lines])
 
 
+def commits(sections):
+    """The commit of most sections, and those of the others."""
+    usual = statistics.mode(each["commit"] for each in sections.values())
+    others = ["%s: `%s`" % (name, each["commit"]) for name, each in sections.items() if each["commit"] != usual]
+    return "`%s`" % usual + " (%s)" % ", ".join(others) * bool(others)
+
+
 def circumstances(report):
     machine, sections, sizes = report["machine"], report["sections"].values(), report["sizes"]
-    spreads = [(max(rates) - min(rates)) / statistics.median(rates) for name in ("one-node", "three-nodes", "etcd", "groups", "tiering")
+    spreads = [(max(rates) - min(rates)) / statistics.median(rates) for name in ("one-node", "three-nodes", "etcd", "tiering")
                for servers in report["sections"][name]["results"].values() for rounds in servers.values()
                for rates in [[each["rate"] for each in rounds]]]
     return table(["Setup", "Details"], [
-        ["Commit", "`%s`, measured on %s in %.0f minutes" % (
-            report["commit"], " and ".join(sorted({each["date"] for each in sections})), sum(each["seconds"] for each in sections) / 60)],
+        ["Commit", "%s, measured on %s in %.0f minutes" % (
+            commits(report["sections"]), " and ".join(sorted({each["date"] for each in sections})), sum(each["seconds"] for each in sections) / 60)],
         ["Servers", ", ".join("%s %s" % each for each in report["versions"].items())],
         ["Machine", "%s%d cores (%s), %d GB, Linux %s. An fsync takes %s ms" % (
             "virtual, " * machine["is_virtual"], machine["cores"], machine["processor"], machine["gigabytes"], machine["kernel"],
@@ -97,17 +104,29 @@ def circumstances(report):
             sizes["rounds"], sizes["seconds"], 100 * statistics.median(spreads), 100 * max(spreads))]])
 
 
-def growth(comparisons, sizes):
-    def cell(servers):
-        return bold(times(value := ratio(servers, list(servers)[-1])), round(value, 2) < 1) if servers else ""
+def growth_table(title, rows):
+    """`rows` has the results of each cluster by label. The grown clusters are divided by the first, and bold if that is below 0.9."""
+    names = [name for name in next(iter(rows.values())) if name.endswith(" nodes")]
+    return table([title, *names], [
+        [label, number(base := row[names[0]]), *(bold(times(row[name] / base), round(row[name] / base, 2) < 0.9) for name in names[1:])]
+        for label, row in rows.items()])
 
-    labels = max(comparisons.values(), key=len)
-    rows = [[label, number(median([each for loads in comparisons.values() if label in loads for each in list(loads[label].values())[-1]])),
-             *(cell(loads.get(label)) for loads in comparisons.values())] for label in labels]
-    busy = ["%.0f %%" % (100 * max(median(servers["grown"], "busy") for servers in loads.values())) for loads in comparisons.values()]
-    setup = "Each node is limited to %g of a core, and each cluster holds about %d MB of values." % (sizes["cores"], sizes["growth_megabytes"])
-    return setup + "\n\n" + table(["Workload", "Baseline, requests/s", *("%s nodes" % size for size in comparisons)],
-                                  [*rows, ["Peak CPU usage of the whole machine", "", *busy]])
+
+def growth_rates(results, mode):
+    return {label: {name: median(rounds) for name, rounds in modes[mode].items()} for label, modes in results["throughput"].items() if mode in modes}
+
+
+def growth_notes(results, sizes):
+    workloads = results["throughput"]
+    divided = {label: seconds for label, modes in workloads.items() for seconds in modes["adapted"].values() if seconds is not None}
+    valkey = ["%s times for %s" % (times(rates["6 nodes"] / rates["Valkey Cluster"]), label.split(",")[0])
+              for label, rates in growth_rates(results, "per node").items() if "Valkey Cluster" in rates]
+    busy = max(median(rounds, "busy") for modes in workloads.values() for mode in ("fixed", "per node") for rounds in modes.get(mode, {}).values())
+    return "\n".join([
+        "- Each node was limited to %g of a core, and the whole machine was at most %.0f %% busy." % (sizes["cores"], 100 * busy),
+        "- Each result is the median of %d rounds." % sizes["rounds"],
+        "- The data was divided for these workloads: %s." % ("; ".join("%s, after %.0f s" % each for each in divided.items()) or "none"),
+        "- In cluster mode, six nodes had this throughput against a six-node Valkey Cluster: %s." % ", ".join(valkey)])
 
 
 def failover(rows):
@@ -145,13 +164,11 @@ def extremes(results):
             ours, theirs = median(next(iter(servers.values()))), max(median(servers[name]) for name in others)
             yield "%s: %s vs. %s" % (label, number(ours), rival(ours, theirs))
 
-    size, loads = list(results["growth"].items())[-1]
-    grown = {label: servers for label, servers in loads.items() if "three nodes" in servers}
+    grown = {label: {name: modes["per node"][name] for name in ("6 nodes", "3 nodes")} for label, modes in results["growth"]["throughput"].items()}
     return table(["Requests per second", "Worst workload", "Best workload"], [
         ["One node vs. the faster of Redis and Valkey, all syncing every write", *cells(results["one-node"], "Redis", "Valkey")],
         ["Three nodes vs. three members of etcd", *cells(results["etcd"], "etcd")],
-        ["16 shards vs. one shard, on the same three nodes", *cells(results["groups"], "one group")],
-        ["%s nodes vs. 3 nodes, each limited to a fraction of a core" % size, *cells(grown, "three nodes")]])
+        ["6 nodes vs. 3 nodes, each with 50 clients and a fraction of a core", *cells(grown, "3 nodes")]])
 
 
 def render(report):
@@ -160,8 +177,11 @@ def render(report):
     regions = {
         "circumstances": circumstances(report),
         "etcd": comparison(results["etcd"], "requests/s", "p99 ms", "CPU µs"),
-        "groups": comparison(results["groups"], "requests/s", "CPU µs"),
-        "growth": growth(results["growth"], sizes),
+        "growth-fixed": growth_table("%d clients" % sizes["growth"]["clients"], growth_rates(results["growth"], "fixed")),
+        "growth-per-node": growth_table("%d clients per node" % sizes["growth"]["clients_per_node"], growth_rates(results["growth"], "per node")),
+        "growth-capacity": growth_table("MB loaded with `maxmemory %dmb`" % sizes["growth"]["maxmemory"],
+                                        {"`%s`" % policy: row for policy, row in results["growth"]["capacity"].items()}),
+        "growth-notes": growth_notes(results["growth"], sizes["growth"]),
         "failover": failover(results["failover"]),
         "failover-time": "%.1f s" % (statistics.median(results["failover"]["Skein, kill -9"]["pauses"]) / 1000),
         "memory": memory(results["memory"], sizes),

@@ -11,8 +11,9 @@ from Tests.System.harness.nodes import Redis, cpu_seconds, newer_server, residen
 from Tests.System.harness.resp import call, info
 from .. import etcd as etcd_bench
 from .. import failover as failover_bench
-from .. import sizes, tables
 from .. import tiering as tiering_bench
+from ..growth import capacity, throughput
+from ..growth.workloads import WORKLOADS
 from ..loading import skein, wait
 from ..memory import KINDS
 from ..tiering import fill_by_mset, result, start_load, wait_until_idle
@@ -127,21 +128,10 @@ def failover(_, options):
     return rows
 
 
-def groups(cleanup, options):
-    contenders = tables.sixteen_and_one(cleanup, options)
-    return {label.replace(" -P 16", ", pipelined"):
-            named(take_turns(options.rounds, contenders, lambda each: each.measure_for(options.seconds, workload, 50)), "rate", "cpu")
-            for label, workload in map(tables.ROWS.get, tables.GROUPS_MINIMA)}
-
-
-def growth(cleanup, options):
-    """By the number of nodes, comparisons of the grown cluster with the one that has kept three, or with Valkey Cluster."""
-    table = sizes.Table(cleanup, changed(options, clients=options.growth_clients, megabytes=options.growth_megabytes, settle=2 * options.rounds))
-    comparisons = {}
-    for size in options.growth_sizes:
-        table.grow(size, clients=0)
-        comparisons[size] = {label: named(runs, "rate", "cpu", "busy") for label, _, runs in table.comparisons(size, sizes.TESTS)}
-    return comparisons
+def growth(_, options):
+    options = changed(options, **options.growth)
+    return {"throughput": {label: throughput.measure(test, options) for test, (label, _) in WORKLOADS.items()},
+            "capacity": capacity.measure(options)}
 
 
 def memory(_, options):

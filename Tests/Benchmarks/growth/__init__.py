@@ -1,0 +1,1 @@
+"""Growth as users see it: `throughput` and `capacity` measure the `clusters` under the `workloads`, and `main` is the command."""
