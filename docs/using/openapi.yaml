@@ -1233,6 +1233,16 @@ components:
         copysets: { type: array, items: { type: array, items: { type: string } }, description: The names of the nodes of each }
         nodes_until_copyset: { type: [integer, 'null'], description: 'How many more nodes add write throughput; null while a witness holds groups' }
         growth: { type: string, description: The same in words }
+        spread:
+          type: object
+          required: [nodes_without_data, reason, until_bytes, cross_group_percent, keys, notes]
+          properties:
+            nodes_without_data: { type: array, items: { type: string } }
+            reason: { enum: [fits, leftover, keys-used-together, hot-keys, auto-split-off, pending, indivisible, null], description: Why they have none }
+            until_bytes: { type: [integer, 'null'], description: The size of the data at which it spreads at the latest }
+            cross_group_percent: { type: [integer, 'null'], description: 'Of the commands in the last ten seconds; null with one group, or without commands' }
+            keys: { type: [string, 'null'], description: Two keys that were used together }
+            notes: { type: array, items: { type: string }, description: The same in words }
         groups_needing_attention: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         groups: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         tenants: { type: array, items: { $ref: '#/components/schemas/Tenant' }, description: Only if there are etcd tenants }
@@ -1338,6 +1348,9 @@ components:
         leads: { type: [integer, 'null'] }
         http_port: { type: [integer, 'null'] }
         copyset: { type: [integer, 'null'], description: From 1 }
+        data_bytes: { type: integer }
+        commands_per_second: { type: [integer, 'null'], description: 'From its own clients, over ten seconds; 0 while all nodes hold the only group' }
+        busy_percent: { type: [integer, 'null'], description: 'Of its event loop, over ten seconds; 0 while all nodes hold the only group' }
         storage:
           type: [object, 'null']
           description: Tiering since the node's start; null with storage-engine memory

@@ -20,6 +20,11 @@ public struct Copysets: Sendable {
         public let nodes: [UInt16]
         /// The number of replica sets that its busiest node belongs to. It gets that fraction of a full copyset's data.
         public let divisor: Int
+
+        public init(nodes: [UInt16], divisor: Int) {
+            self.nodes = nodes
+            self.divisor = divisor
+        }
     }
 
     /// The copysets. Each lists one replica set, followed by its leftover nodes.

@@ -44,10 +44,10 @@ public struct Configuration: Sendable, Equatable {
     public var autoSplit = true
     /// `split-size`: a group with more bytes is split; 0 for never.
     public var splitSize = 32 << 30
-    /// `split-share-size`: a group with more bytes is split if that helps to spread the data; 0 for never.
-    public var splitShareSize = 4 << 20
-    /// `split-load`: a group with more accesses per second is split if that helps to spread them; 0 for never.
-    public var splitLoad = 50_000
+    /// `split-share-size`: a cluster with more bytes spreads them over all nodes; 0 for only when that pays.
+    public var splitShareSize = 0
+    /// `split-load`: a busy cluster is split only above so many accesses per second; 0 for never.
+    public var splitLoad = 1000
     /// `split-max-groups`: automatic splits stop at this many groups.
     public var splitMaxGroups = 128
     /// `auto-merge`: groups merge by themselves, unless `autoSplit` is off.

@@ -114,6 +114,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case mapPiece = 54
     /// Like `forwardRead`, from a node whose replica was in the addressed term after the reads had arrived. Since cluster version 8.
     case confirmedRead = 60
+    /// What the sender's clients have sent in the last second; see `TrafficReport`. Since cluster version 8.
+    case traffic = 61
 }
 
 extension PeerFrameKind {

@@ -171,7 +171,7 @@ public struct RaftCore: ~Copyable {
     /// See `pauseCommit`.
     public internal(set) var isCommitPaused = false
     /// Bytes of the records after `commit`.
-    var uncommittedBytes = 0
+    public internal(set) var uncommittedBytes = 0
     var transfer: Transfer?
     /// The membership change that this leader began or took over.
     var change: Change?

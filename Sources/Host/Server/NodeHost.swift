@@ -66,6 +66,7 @@ public final class NodeHost {
     let turn: TurnTimers
     var spare = SpareLists()
     var cpuClock = LoopCPUClock()
+    private var loopLoad = LoopLoad()
     private var signals: [SignalWatcher] = []
     private var signalsReceived = 0
     private var lines = LineBudget()
@@ -360,6 +361,7 @@ public final class NodeHost {
         facts.clientsMax = DescriptorLimit.clientsMax(
             ioThreads: clients.ioPolicy.threads, engine: engine.configuration.storage.engine)
         facts.ioThreads = clients.ioPolicy.threads
+        facts.busyPercent = loopLoad.takePercent()
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes

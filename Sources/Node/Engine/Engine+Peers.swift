@@ -5,6 +5,7 @@ internal import Membership
 public import NodeCore
 internal import PeerProtocol
 internal import Peers
+internal import Planning
 public import Raft
 internal import Replication
 internal import Routing
@@ -147,6 +148,10 @@ extension Engine {
         case .commandCosts:
             guard try peers.sender(over: index, &context) != nil else { return }
             try clients.receiveCosts(frame.body, context)
+        case .traffic:
+            guard let peer = try peers.sender(over: index, &context) else { return }
+            var reader = ByteReader(frame.body)
+            membership.note(try TrafficReport(from: &reader), of: peer, context)
         case .loads:
             guard try peers.sender(over: index, &context) != nil else { return }
             var reader = ByteReader(frame.body)

@@ -6,6 +6,7 @@ internal import NodeCore
 internal import NodeWAL
 internal import PeerProtocol
 internal import Peers
+internal import Planning
 internal import PubSub
 internal import Raft
 internal import Replication
@@ -153,6 +154,7 @@ extension Engine {
         guard groups.beginsMeasuring(context) else { return }
         let reports = groups.measureLoads(&peers, &context)
         membership.note(reports)
+        membership.publish(clients.takeTraffic(router, context), &peers, context)
         // The plans use the published reports.
         handleEvents()
         membership.considerPlanning(groups.replicas, peers, &context)
@@ -207,8 +209,8 @@ extension Engine {
         for at in peers.indices where !context.cluster.nonVoters.contains(peers.all[at].id) {
             memory.add(
                 peers.memory(of: at),
-                sharedBytes: peers.isTiered(at) ? 0 : groups.dataBytes(sharedWith: peers.all[at].id)
-            )
+                sharedBytes: peers.isTiered(at)
+                    ? 0 : groups.dataBytes(on: peers.all[at].id, context))
         }
         memory.divide(
             among: groups.replicas.ids.count - 1 - groups.readerCount - tenants.count,
@@ -231,7 +233,8 @@ extension Engine {
             memory.clientBytes(besides: images + context.scriptMemory.usedBytes))
         context.clientMemory.limit(
             toBytes: clientBytes - min(clientBytes / 2, clients.serviceBytes))
-        groups.memoryDrift.reset(headroomBytes: memory.headroomBytes)
+        groups.memoryDrift.reset(
+            headroomBytes: min(memory.headroomBytes, groups.pacedHeadroomBytes))
         if groups.needsFullTurns { context.needsFullTurn = true }
     }
 

@@ -293,15 +293,17 @@ extension Groups {
         if !tier.pressure.holdsSnapshots { snapshots.resumeLoads() }
     }
 
-    /// Has keys evicted while they take more than `maxmemory` allows, unless spilling helps. Returns whether either can
-    /// be expected to free memory.
+    /// Has keys evicted while they take more than `maxmemory` allows, unless spilling or a move helps. Returns whether any
+    /// of these can be expected to free memory.
     ///
     /// - Parameter usedBytes: the size of this node's keys, without garbage and without copies of cold values.
     public mutating func relieveMemory(
         usedBytes: Int, _ peers: inout Peers, _ context: borrowing NodeContext
     ) -> Bool {
-        pressure.update(usedBytes: spiller.mayRelieve ? 0 : usedBytes, &replicas, &peers, context)
-        return spiller.mayRelieve || pressure.mayEvict
+        pace.update(usedBytes: usedBytes, context)
+        let isRelieved = spiller.mayRelieve || pace.awaitsMoves
+        pressure.update(usedBytes: isRelieved ? 0 : usedBytes, &replicas, &peers, context)
+        return isRelieved || pressure.mayEvict
     }
 
     /// Frees a slice of the garbage left by FLUSHALL, UNLINK and similar commands, then runs a defragmentation step.
@@ -408,7 +410,7 @@ extension Groups {
     public mutating func schedule(
         _ deadlines: inout TurnDeadlines, _ context: borrowing NodeContext
     ) {
-        deadlines.add(min(wal.idleMarkAt ?? .distantFuture, pressure.reportAt))
+        deadlines.add(min(wal.idleMarkAt ?? .distantFuture, pressure.reportAt, pace.deadline))
         if let tier = context.tier { deadlines.add(tier.deadline) }
         if replicas.contains(.system), context.cluster.hasMap {
             deadlines.add(min(snapshots.checkAt, measureAt))

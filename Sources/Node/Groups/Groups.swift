@@ -68,6 +68,7 @@ public struct Groups: ~Copyable {
     var decoder = ArgumentDecoder()
     var scratch = ByteBuffer()
     var pressure = MemoryPressure()
+    var pace = GrowthPace()
     public var memoryDrift = MemoryDrift()
     public internal(set) var spiller = Spiller()
     private let addressOnly = AddressOnly()
@@ -184,11 +185,26 @@ public struct Groups: ~Copyable {
             holdsAllWrites: snapshots.holdsAllWrites(context),
             batchUntil: wal.isWriting ? wal.batchingDeadline : nil,
             isBatching: wal.mayBatch(now: context.now.boot) && !context.isShuttingDown)
-        if awaitsMemory(context) {
+        let pacedBytes = pacedBytes
+        if awaitsMemory(context) || pacedBytes == 0 {
             backpressure.holdKeys(sparing: context.cluster.tenantGroups.map(\.id))
         }
         backpressure.bytesPerTurn = snapshots.writeBytesPerTurn(context)
+        if pacedBytes > 0 { backpressure.bytesPerTurn = min(backpressure.bytesPerTurn, pacedBytes) }
         return backpressure
+    }
+
+    /// By how much the keys may grow before `GrowthPace` holds writes.
+    public var pacedHeadroomBytes: Int { pace.headroomBytes }
+
+    /// The bytes of commands that `GrowthPace` still admits, beside those that this node has proposed.
+    var pacedBytes: Int {
+        var bytes = pace.flightBytes
+        guard bytes < .max else { return bytes }
+        for group in replicas.active where replicas[group].isLeader {
+            bytes -= replicas[group].core.uncommittedBytes + replicas[group].proposer.pendingBytes
+        }
+        return max(0, bytes)
     }
 
     /// Whether the writes of keys must wait until eviction or spilling has freed memory.
@@ -257,9 +273,14 @@ public struct Groups: ~Copyable {
         return bytes
     }
 
-    /// The size of the groups of keys in which both this node and a peer vote, with their cold values. O(groups).
-    public func dataBytes(sharedWith peer: NodeID) -> Int {
+    /// The size of the groups of keys in which a peer votes, with their cold values. Those without a replica here count as last
+    /// reported. O(groups).
+    public func dataBytes(on peer: NodeID, _ context: borrowing NodeContext) -> Int {
         var bytes = 0
+        for group in context.map?.keyGroups ?? []
+        where group.placement.voters.contains(peer.raw) && !replicas.contains(GroupID(group.id)) {
+            bytes += context.cluster.loads[group.id]?.load.bytes ?? 0
+        }
         for group in replicas.ids.data where replicas[group].core.members.contains(peer) {
             if replicas[group].isReader || replicas[group].core.members.isReader(peer)
                 || replicas[group].state.holdsTenants

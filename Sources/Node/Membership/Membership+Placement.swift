@@ -231,6 +231,7 @@ extension Membership {
         conditions.slight = context.limits.slightLoad
         conditions.evicts = context.configuration.eviction.policy != .noEviction
         if let map { loads.describe(map, in: &conditions) }
+        conditions.demand = traffic.demand
         let disks =
             peers.all.map { $0.hello?.diskBytes ?? 0 } + [context.capacity.announcedDisk.bytes]
         // Smaller groups do not help a disk that cannot hold its share, and one such disk must not cause hundreds of splits.
@@ -247,7 +248,7 @@ extension Membership {
             conditions.mayMerge = context.configuration.autoMerge
             conditions.policy = SplitPolicy(
                 bytes: min(context.configuration.splitSize, conditions.groupBytesMax),
-                shareBytes: context.configuration.splitShareSize,
+                shareBytes: shareBytes(context),
                 rate: context.configuration.splitLoad,
                 groupsMax: context.configuration.splitMaxGroups)
         }
@@ -271,12 +272,7 @@ extension Membership {
                     keyBytes: keys.reduce(0) { $0 + (conditions.loads[$1.id]?.bytes ?? 0) })
             }
         }
-        if context.dataBytesMax > 0 { conditions.memoryLimits[id.raw] = context.dataBytesMax }
-        for peer in peers.all {
-            if let limit = peer.hello?.maxMemory, limit > 0 {
-                conditions.memoryLimits[peer.id.raw] = limit
-            }
-        }
+        describeMemory(in: &conditions, peers, context)
         for group in map?.groups ?? [] {
             conditions.leaders[group.id] = replicas.leader(of: GroupID(group.id), context)?.raw
         }
@@ -341,12 +337,20 @@ extension Membership {
             loads.mustPlan = true
             leadsTooMany = true
         }
+        let demand = traffic.demand
+        traffic.advance(
+            map, period: period, slightRate: context.limits.slightRate, now: context.now.boot)
+        if traffic.demand != demand, context.configuration.autoSplit { loads.mustPlan = true }
         context.cluster.ranges = nil
+        var relief = MemoryRelief()
         if context.configuration.autoSplit {
-            var ranges = RangePlan(map, conditions(replicas, peers, context))
+            let conditions = conditions(for: map, now: context.now.boot, replicas, peers, context)
+            var ranges = RangePlan(map, conditions)
+            relief = MemoryRelief(for: id.raw, map, conditions, ranges)
             loads.borderBackoff.apply(to: &ranges, now: context.now.boot)
             context.cluster.ranges = ranges
         }
+        adopt(relief, &context)
         if loads.mustPlan, replicas[.system].isLeader { context.reconcile(at: context.now.boot) }
     }
 

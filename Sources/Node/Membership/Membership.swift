@@ -3,6 +3,7 @@ public import Cluster
 public import NodeCore
 public import PeerProtocol
 public import Peers
+public import Planning
 public import Raft
 internal import Replication
 internal import Settings
@@ -52,6 +53,10 @@ public struct Membership: ~Copyable {
     var roster: Roster { didSet { isViewStale = true } }
     var logTrust: LogTrust { didSet { isViewStale = true } }
     var loads = GroupLoadTable() { didSet { isViewStale = true } }
+    /// What the clients of all nodes have sent lately.
+    public internal(set) var traffic = Traffic()
+    /// When the plan last had relief for a node's memory.
+    var reliefAt = Instant(nanoseconds: .min)
     public internal(set) var pendingJoins = PendingJoins()
     public internal(set) var settings: SettingsChanges
     var clusterClock = ClusterClock()

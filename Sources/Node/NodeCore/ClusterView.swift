@@ -69,7 +69,7 @@ public struct ClusterView {
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
     /// The tenant groups, in the order of their slots.
     public private(set) var tenantGroups: [(id: GroupID, slots: SlotRange)] = []
-    /// In a cluster with read replicas, the nodes that vote in no data group.
+    /// The nodes that vote in no data group.
     public private(set) var nonVoters: Set<NodeID> = []
     public var quorum = SystemQuorum()
     /// The first voters of the system group.
@@ -93,6 +93,8 @@ public struct ClusterView {
     public var loads: [UInt32: LoadReport] = [:]
     /// Where groups are to split, as of the last second; nil with `auto-split no`.
     public var ranges: RangePlan?
+    /// Which nodes can pass keys on, as of the last seconds.
+    public var relief = MemoryRelief()
     /// The newest leader of each group that a peer has announced.
     private(set) var announcedLeaders: [GroupID: Leadership] = [:]
 
@@ -112,8 +114,6 @@ public struct ClusterView {
         tenantGroups = next.tenantGroups.map { (GroupID($0.id), $0.slots) }
         announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }
         quorum.planned = next.systemVoters.map { NodeID($0) }
-        nonVoters = []
-        guard next.groups.contains(where: { !$0.placement.readers.isEmpty }) else { return }
         let voters = Set(next.groups.flatMap { $0.placement.voters + $0.placement.target })
         nonVoters = Set(next.members.filter { !voters.contains($0.id) }.map { NodeID($0.id) })
     }

@@ -11,6 +11,8 @@ public struct Conditions: Sendable {
     public var peaks: [UInt32: GroupLoad] = [:]
     /// Blocks that must stay with the block below them, because their keys are used together.
     public var protected: Set<Int> = []
+    /// What the clients' commands say about splitting.
+    public var demand = Traffic.Demand()
     /// Nil with `auto-split no`.
     public var policy: SplitPolicy?
     /// `auto-merge`.
@@ -21,8 +23,10 @@ public struct Conditions: Sendable {
     public var leaders: [UInt32: UInt16] = [:]
     /// `leader-priority` of the nodes that are well enough to be handed a leadership.
     public var priorities: [UInt16: Int] = [:]
-    /// `maxmemory` of the nodes that have one, in bytes.
+    /// The bytes of keys beyond which each node refuses or evicts them, if there is such a limit.
     public var memoryLimits: [UInt16: Int] = [:]
+    /// The bytes of keys beyond which each node with tiering moves values to disk.
+    public var hotLimits: [UInt16: Int] = [:]
     /// The bytes that the tenant groups of each node may take, if that is known.
     public var tenantLimits: [UInt16: Int] = [:]
     /// The least disk space that a node with keys has for its data directory.
@@ -50,6 +54,15 @@ public struct Conditions: Sendable {
     /// written meanwhile, beside the previous snapshots of all groups. So one group may take two sevenths of a disk.
     public var groupBytesMax: Int {
         max(smallestDiskBytes / 8, (smallestDiskBytes - fullestNodeBytes / 2 * 3) / 2)
+    }
+
+    /// The bytes of keys that fill a node. Beside them, its disk needs space for two snapshots and the log.
+    func capacity(of node: UInt16) -> Int {
+        min(memoryLimits[node] ?? .max, hotLimits[node] ?? .max, smallestDiskBytes / 8 * 3)
+    }
+
+    func sum(of groups: [ClusterMap.Group]) -> GroupLoad {
+        GroupLoad(sumOf: groups.compactMap { loads[$0.id] })
     }
 
     /// The sum of the groups' peaks, which include their present metrics.

@@ -98,7 +98,7 @@ extension PlacementPlanner {
         if home.contains(where: isEmpty) {
             return move(group, to: home, .balance)
         }
-        if ranges.mode == .tiled(by: .share) { return move(group, to: home, .bytes) }
+        if ranges.mode != .tiled(by: .load) { return move(group, to: home, .bytes) }
         return conditions.resting.contains(group.id) ? nil : move(group, to: home, .load)
     }
 

@@ -99,7 +99,7 @@ public struct PlacementPlanner {
             regions: map.regionRules(for: policy))
         candidates = map.holders.map(\.id)
         replicaSets = copysets.replicaSets.map(\.nodes)
-        ranges = RangePlan(map, under: policy, replicaSets: copysets.replicaSets, conditions)
+        ranges = RangePlan(map, under: policy, on: copysets, conditions)
         groups = map.groups
         pinned = map.splittingGroups.union(
             map.groups.filter { map.policy(of: $0) != policy }.map(\.id))

@@ -1,7 +1,7 @@
 public import Cluster
 public import Slots
 
-/// Which ranges of slots the groups should have: as few as the replica sets and `split-size` allow.
+/// Which ranges of slots the groups should have: as few as their `Spread` and `split-size` allow.
 ///
 /// Splits and merges do not oscillate, for two reasons. Both follow the same `Tiling`. And what a threshold has split
 /// is merged only below half of it, going by the peaks of the last `merge-after`.
@@ -19,10 +19,22 @@ public struct RangePlan: Sendable {
         case dealt
         /// Each replica set gets one range.
         case tiled(by: SplitPolicy.Reason)
-        /// There is too little to share, so all groups go to one replica set.
+        /// Sharing does not pay, so all groups go to one replica set.
         case gathered
         /// Between the thresholds, and while metrics are missing, groups stay on their replica sets.
         case held
+    }
+
+    /// Why the keys are not spread over more nodes.
+    public enum Restraint: String, Sendable {
+        /// They fit, and no node with keys is busy.
+        case fits
+        /// The other nodes make no copyset, and would add no throughput.
+        case leftover
+        /// Too many commands would cross groups.
+        case keysUsedTogether = "keys-used-together"
+        /// Most of the load is on a few slots.
+        case hotKeys = "hot-keys"
     }
 
     private(set) var mode = Mode.dealt
@@ -42,37 +54,47 @@ public struct RangePlan: Sendable {
     private var overrides: [RangePlan] = []
     private let conditions: Conditions
     let replicaSets: [Copysets.ReplicaSet]
+    /// Nil with `auto-split no`, with only one replica set, and while some metrics are unknown.
+    private var spread: Spread?
+    private var need: Spread.Need?
+    private var extent = Spread.Extent.oneSet
     /// The metrics of all groups together; nil if some are unknown.
     private let total: GroupLoad?
 
     public init(_ map: ClusterMap, _ conditions: Conditions) {
         let plans = map.policies.all.map {
-            RangePlan(map, under: $0, replicaSets: Copysets(map, under: $0).replicaSets, conditions)
+            RangePlan(map, under: $0, on: Copysets(map, under: $0), conditions)
         }
         self = plans[0]
         overrides = Array(plans.dropFirst())
     }
 
     init(
-        _ map: ClusterMap, under placement: PlacementPolicy, replicaSets: [Copysets.ReplicaSet],
+        _ map: ClusterMap, under placement: PlacementPolicy, on copysets: Copysets,
         _ conditions: Conditions
     ) {
         let regions = map.regionRules(for: placement)
         groups = map.groups(under: placement).filter { !$0.slots.holdsTenants }
         holders = map.holders.filter { regions.allows($0.region) }
         self.map = map
-        self.replicaSets = replicaSets
         self.conditions = conditions
+        replicaSets = copysets.replicaSets
         let isKnown = groups.allSatisfy {
             conditions.blocks[$0.id]?.count == $0.slots.blocks.count
         }
-        total = isKnown ? GroupLoad(sumOf: groups.compactMap { conditions.loads[$0.id] }) : nil
-        guard let policy = mergingPolicy, policy.shareBytes > 0, replicaSets.count > 1 else {
-            return
+        total = isKnown ? conditions.sum(of: groups) : nil
+        guard let policy = conditions.policy, replicaSets.count > 1 else { return }
+        if mergingPolicy != nil { mode = .held }
+        guard isKnown, !groups.isEmpty else { return }
+        let spread = Spread(groups, of: map, on: copysets, policy, conditions)
+        (self.spread, need) = (spread, spread.need)
+        extent = max(need?.extent ?? .oneSet, min(spread.present, spread.allowed))
+        guard mergingPolicy != nil else { return }
+        mode = mode(of: spread, policy)
+        if case .tiled(let reason) = mode { tile(spread, by: reason, policy) }
+        if mode == .gathered, groups.count > 1, let home = spread.replicaSets(extent).first {
+            for group in groups { homes[group.id] = home.nodes }
         }
-        mode = mode(under: policy)
-        if case .tiled(let reason) = mode { tile(by: reason, policy) }
-        if mode == .gathered { gather() }
     }
 
     /// The policy, if groups may merge by themselves.
@@ -82,22 +104,14 @@ public struct RangePlan: Sendable {
         return conditions.mayMerge && !isHeld ? conditions.policy : nil
     }
 
-    private func mode(under policy: SplitPolicy) -> Mode {
-        guard let total else { return .held }
+    private func mode(of spread: Spread, _ policy: SplitPolicy) -> Mode {
+        guard spread.replicaSets(extent).count > 1 else { return .gathered }
         // The limit is higher for leaving a tiling than for entering one.
         let nodes = holders.count { !$0.isWitness }
-        let perNode = total.bytes / nodes * replicaSets[0].nodes.count
+        let perNode = spread.total.bytes / nodes * replicaSets[0].nodes.count
         if policy.bytes > 0, perNode > (isInOrder ? 9 : 6) * policy.bytes { return .dealt }
-        let least = policy.bytes > 0 ? min(policy.shareBytes, policy.bytes) : policy.shareBytes
-        if total.bytes > least { return .tiled(by: .share) }
-        if policy.rate > 0, total.rate > policy.rate {
-            let isShared =
-                2 * total.bytes > least && tiling(by: .share, policy).isReached(by: groups)
-            return .tiled(by: isShared ? .share : .load)
-        }
-        let peak = conditions.peak(of: groups)
-        let isSlight = 2 * peak.bytes <= least && (policy.rate == 0 || 2 * peak.rate <= policy.rate)
-        return isSlight ? .gathered : .held
+        if let need { return .tiled(by: need.reason) }
+        return extent < spread.present ? .tiled(by: .memory) : .held
     }
 
     /// Whether the groups are on the replica sets in the order of a tiling.
@@ -108,77 +122,63 @@ public struct RangePlan: Sendable {
         return positions.count == groups.count && positions == positions.sorted()
     }
 
-    private mutating func tile(by reason: SplitPolicy.Reason, _ policy: SplitPolicy) {
-        let tiling = tiling(by: reason, policy)
+    private mutating func tile(
+        _ spread: Spread, by reason: SplitPolicy.Reason, _ policy: SplitPolicy
+    ) {
+        let tiling = spread.tiling(extent, by: reason)
         // A single group is as well where it is.
         if groups.count > 1 { homes = tiling.homes }
         guard map.keyGroups.count < policy.groupsMax else { return }
         cuts = tiling.cuts
         guard !conditions.protected.isEmpty else { return }
-        refusedCuts = self.tiling(by: reason, policy, avoiding: []).cuts.filter {
-            conditions.protected.contains(Int($1.raw) / HashSlot.perBlock)
+        refusedCuts = spread.tiling(extent, by: reason, avoiding: []).cuts.filter {
+            isProtected($1)
         }
     }
 
-    private func tiling(
-        by reason: SplitPolicy.Reason, _ policy: SplitPolicy, avoiding protected: Set<Int>? = nil
-    ) -> Tiling {
-        let metrics = groups.map { group in
-            (conditions.blocks[group.id] ?? []).map { Double(reason == .load ? $0.rate : $0.bytes) }
-        }
-        let sum = max(1, metrics.joined().reduce(0, +))
-        let replicaSets = Array(replicaSets.prefix(policy.groupsMax))
-        // Rates waver more than sizes.
-        return Tiling(
-            groups, weights: metrics.map { $0.map { $0 / sum } },
-            replicaSets: replicaSets.map(\.nodes),
-            shares: shares(of: replicaSets), margin: reason == .load ? 1.0 / 8 : 1.0 / 24,
-            avoiding: protected ?? conditions.protected)
-    }
-
-    /// The part of the data that each replica set gets. All replica sets fill at the same pace, each until one of its nodes has as
-    /// much as its `maxmemory` welcomes. What fits nowhere is shared in the same proportions.
-    private func shares(of replicaSets: [Copysets.ReplicaSet]) -> [Double] {
-        var bytes = replicaSets.map { _ in 0.0 }
-        var paces = replicaSets.map { 1 / Double($0.divisor) }
-        let limits = conditions.memoryLimits.filter { !map.isWitness($0.key) }
-        while paces.contains(where: { $0 > 0 }) {
-            let left = Double(max(1, total?.bytes ?? 0)) - bytes.reduce(0, +)
-            var step: (time: Double, full: UInt16) = (left / paces.reduce(0, +), 0)
-            for (node, limit) in limits {
-                let own = replicaSets.indices.filter { replicaSets[$0].nodes.contains(node) }
-                let pace = own.reduce(0) { $0 + paces[$1] }
-                let welcome = Double(limit) * Double(PlacementPlanner.fillWelcome) / 1000
-                let space = own.reduce(welcome) { $0 - bytes[$1] }
-                if pace > 0, (space / pace, node) < step { step = (space / pace, node) }
-            }
-            for at in replicaSets.indices {
-                bytes[at] += paces[at] * max(0, step.time)
-                if step.full == 0 || replicaSets[at].nodes.contains(step.full) { paces[at] = 0 }
-            }
-        }
-        let sum = bytes.reduce(0, +)
-        return bytes.map { $0 / sum }
-    }
-
-    /// Sends all groups to the replica set that has most slots.
-    private mutating func gather() {
-        func slots(_ replicaSet: Copysets.ReplicaSet) -> Int {
-            groups.reduce(0) { $0 + ($1.placement.target == replicaSet.nodes ? $1.slots.count : 0) }
-        }
-        guard groups.count > 1, let replicaSet = replicaSets.max(by: { slots($0) < slots($1) })
-        else {
-            return
-        }
-        for group in groups { homes[group.id] = replicaSet.nodes }
+    private func isProtected(_ slot: HashSlot) -> Bool {
+        conditions.protected.contains(Int(slot.raw) / HashSlot.perBlock)
     }
 
     /// Into how many equal parts the data is to be halved for dealing. Unless halving gives each replica set one, it takes
     /// smaller parts to come out even.
     private var parts: Int {
-        guard mode == .dealt, let most = replicaSets.map(\.divisor).max() else { return 1 }
-        let parts = replicaSets.reduce(0) { $0 + most / $1.divisor }
+        guard mode == .dealt, let need, let sets = spread?.replicaSets(need.extent),
+            let most = sets.map(\.divisor).max()
+        else { return 1 }
+        let parts = sets.reduce(0) { $0 + most / $1.divisor }
         return parts.nonzeroBitCount == 1 ? parts : min(2 * parts, holders.count)
+    }
+
+    /// Why some nodes hold none of the keys outside `placement-overrides`, and the size from which they will; nil if all are to hold some.
+    public var restraint: (reason: Restraint, untilBytes: Int)? {
+        guard let spread, spread.replicaSets(extent).count < replicaSets.count else { return nil }
+        let copysets = spread.replicaSets(.copysets).count
+        let next: Spread.Extent = extent == .oneSet && copysets > 1 ? .oneSet : .copysets
+        var bytes = Int(min(Spread.fillForcing * spread.capacity(next), Double(GroupLoad.valueMax)))
+        if let policy = conditions.policy {
+            let limits = [policy.shareBytes, next == .oneSet ? policy.bytes : 0]
+            bytes = limits.filter { $0 > 0 }.reduce(bytes, min)
+        }
+        return (spread.restraint, bytes)
+    }
+
+    /// The nodes that would hold less if the keys were spread as far as possible.
+    var overloadedNodes: Set<UInt16> {
+        Set(([self] + overrides).flatMap { $0.spread?.overloadedNodes ?? [] })
+    }
+
+    /// Whether the last load reports call for a split of the group, or for another replica set.
+    public func isToChange(_ group: ClusterMap.Group) -> Bool {
+        homes[group.id] ?? group.placement.target != group.placement.target || wantsToSplit(group)
+    }
+
+    func wantsToSplit(_ group: ClusterMap.Group) -> Bool {
+        guard let blocks = conditions.blocks[group.id], blocks.count == group.slots.blocks.count,
+            let split = split(
+                of: group.id, group.slots, blocks: blocks, avoiding: conditions.protected)
+        else { return false }
+        return split.outcome != .refused
     }
 
     /// Whether a group of this size must be split before its snapshots stop fitting on a disk.
@@ -201,19 +201,35 @@ public struct RangePlan: Sendable {
             return nil
         }
         let halving =
-            policy.decide(
-                slots, blocks: blocks, total: total, parts: parts, avoiding: protected)
+            halving(slots, blocks: blocks, policy, avoiding: protected)
             ?? splitForRepair(of: group, slots, blocks: blocks, avoiding: protected)
         guard case .tiled(let reason) = mode, map.group(group)?.slots == slots else {
             return halving
         }
         if let slot = cuts[group] {
-            return SplitPolicy.Decision(slot: slot, reason: reason, outcome: .harmless)
+            return SplitPolicy.Decision(
+                slot: slot, reason: reason, outcome: isProtected(slot) ? .forced : .harmless)
         }
         return halving
             ?? refusedCuts[group].map {
                 SplitPolicy.Decision(slot: $0, reason: reason, outcome: .refused)
             }
+    }
+
+    /// Halves a group that is too large, or has more than one of the `parts`.
+    private func halving(
+        _ slots: SlotRange, blocks: [GroupLoad], _ policy: SplitPolicy, avoiding protected: Set<Int>
+    ) -> SplitPolicy.Decision? {
+        var most = policy.share(of: total ?? GroupLoad(), parts: parts)
+        if need?.reason == .load { most.bytes = .max }
+        if spread?.isBusy != true { most.rate = .max }
+        let decision = policy.decide(slots, blocks: blocks, most: most, avoiding: protected)
+        guard let decision, decision.reason == .share, let spread,
+            need?.reason == .memory || spread.isForced
+        else { return decision }
+        let isForced = decision.outcome == .refused && spread.isForced
+        return SplitPolicy.Decision(
+            slot: decision.slot, reason: .memory, outcome: isForced ? .forced : decision.outcome)
     }
 
     /// Halves a group that needs a new replica, if the nodes that could take it have the memory only together.
@@ -241,8 +257,7 @@ public struct RangePlan: Sendable {
     }
 
     private func bytes(on node: UInt16) -> Int {
-        let held = map.keyGroups.filter { $0.placement.target.contains(node) }
-        return GroupLoad(sumOf: held.compactMap { conditions.loads[$0.id] }).bytes
+        conditions.sum(of: map.keyGroups.filter { $0.placement.target.contains(node) }).bytes
     }
 
     private func override(for group: UInt32) -> RangePlan? {
@@ -270,8 +285,6 @@ public struct RangePlan: Sendable {
     private var smallPairs: [(lower: ClusterMap.Group, upper: ClusterMap.Group)] {
         guard let policy = mergingPolicy, let total else { return [] }
         let parts = parts
-        // Groups that were split for a peak wait for the next one.
-        if mode == .held, policy.isWorthSharing(conditions.peak(of: groups)) { return [] }
         return zip(groups, groups.dropFirst()).filter { lower, upper in
             lower.placement.target == upper.placement.target && stays(lower) && stays(upper)
                 && conditions.peak(of: [lower, upper]).bytes <= conditions.groupBytesMax / 2

@@ -10,13 +10,13 @@ public struct SplitPolicy: Sendable {
     public enum Reason: String, Sendable {
         /// Its snapshots and moves would take too long.
         case size
-        /// It has too much of the cluster's data for the nodes to get equal shares.
+        /// The data is to be spread over the nodes, and it has too much of that.
         case share
         /// It has too much of the cluster's load.
         case load
         /// One of `placement-overrides` begins or ends within its slots.
         case policy
-        /// It needs a new replica, and no node has the memory for all of it.
+        /// Its nodes are filling up, or it needs a new replica and no node has the memory for all of it.
         case memory
     }
 
@@ -38,12 +38,10 @@ public struct SplitPolicy: Sendable {
     ///
     /// - Parameters:
     ///   - blocks: the metrics of each block of `slots`.
-    ///   - total: those of all groups together; nil if some are unknown.
-    ///   - parts: no group shall have more than one of this many equal parts of `total`.
+    ///   - most: the group's share of the cluster's metrics.
     ///   - protected: blocks that must stay with the block below them.
     private func split(
-        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, parts: Int,
-        avoiding protected: Set<Int> = []
+        _ slots: SlotRange, blocks: [GroupLoad], most: GroupLoad, avoiding protected: Set<Int> = []
     ) -> (slot: HashSlot, reason: Reason)? {
         invariant(blocks.count == slots.blocks.count, "metrics of other slots")
         guard blocks.count > 1 else { return nil }
@@ -53,9 +51,6 @@ public struct SplitPolicy: Sendable {
         {
             return (slot, .size)
         }
-        // While every node has every group, it also applies every write, however the slots are divided.
-        guard let total, parts > 1 else { return nil }
-        let most = share(of: total, parts: parts)
         if let slot = Self.middle(of: sizes, in: slots, avoiding: protected, ifAbove: most.bytes) {
             return (slot, .share)
         }
@@ -65,22 +60,19 @@ public struct SplitPolicy: Sendable {
 
     /// The most that one of several parts may have. The margins keep chance from splitting some of the equal groups;
     /// rates waver more than sizes.
-    private func share(of total: GroupLoad, parts: Int) -> GroupLoad {
-        GroupLoad(
-            bytes: shareBytes > 0 ? max(shareBytes, 17 * total.bytes / (16 * parts)) : .max,
+    func share(of total: GroupLoad, parts: Int) -> GroupLoad {
+        // While every node has every group, it also applies every write, however the slots are divided.
+        guard parts > 1 else { return GroupLoad(bytes: .max, rate: .max) }
+        return GroupLoad(
+            bytes: max(shareBytes, 17 * total.bytes / (16 * parts)),
             rate: rate > 0 ? max(rate, 7 * total.rate / (5 * parts)) : .max)
-    }
-
-    /// Whether a cluster with these metrics is spread over its replica sets.
-    func isWorthSharing(_ total: GroupLoad) -> Bool {
-        shareBytes > 0 && total.bytes > shareBytes || rate > 0 && total.rate > rate
     }
 
     /// Whether a merged group would have at most half of what halves it.
     func allowsMerge(to merged: GroupLoad, total: GroupLoad, parts: Int) -> Bool {
         guard bytes == 0 || 2 * merged.bytes <= bytes else { return false }
         let most = share(of: total, parts: parts)
-        return parts == 1 || 2 * merged.bytes <= most.bytes && 2 * merged.rate <= most.rate
+        return 2 * merged.bytes <= most.bytes && 2 * merged.rate <= most.rate
     }
 
     /// A split that a group's metrics call for, and what keys that are used together mean for it.
@@ -88,7 +80,7 @@ public struct SplitPolicy: Sendable {
         public enum Outcome: Sendable {
             /// It separates no such keys.
             case harmless
-            /// It separates some, and is made anyway because the group is too large.
+            /// It separates some, and is made anyway because the group is too large or its nodes are too full.
             case forced
             /// It would separate some, and is not made.
             case refused
@@ -101,14 +93,10 @@ public struct SplitPolicy: Sendable {
 
     /// Like `split`, but also tells of a split that is possible only at a protected boundary.
     func decide(
-        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, parts: Int,
-        avoiding protected: Set<Int>
+        _ slots: SlotRange, blocks: [GroupLoad], most: GroupLoad, avoiding protected: Set<Int>
     ) -> Decision? {
-        guard let best = split(slots, blocks: blocks, total: total, parts: parts) else {
-            return nil
-        }
-        if let moved = split(slots, blocks: blocks, total: total, parts: parts, avoiding: protected)
-        {
+        guard let best = split(slots, blocks: blocks, most: most) else { return nil }
+        if let moved = split(slots, blocks: blocks, most: most, avoiding: protected) {
             return Decision(slot: moved.slot, reason: moved.reason, outcome: .harmless)
         }
         return Decision(

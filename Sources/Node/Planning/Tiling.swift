@@ -7,13 +7,16 @@ internal import Slots
 /// A border stays where it is, or takes an existing boundary between groups, unless a split is clearly better. Splits,
 /// moves and merges only make the chosen borders more attractive, so none of them is undone by the next.
 ///
-/// Ranges are balanced by bytes, and by load only in a cluster with almost no data. Keys are hashed, so only hot keys make the
+/// Ranges are balanced by bytes, and by load only while one replica set could hold all data. Keys are hashed, so only hot keys make the
 /// load uneven, and those change over time.
 struct Tiling {
     /// The nodes that each group belongs on.
     private(set) var homes: [UInt32: [UInt16]] = [:]
     /// Where the groups that lie across borders are to be split first.
     private(set) var cuts: [UInt32: HashSlot] = [:]
+    /// The weight that each replica set gets, and each node.
+    private(set) var weights: [Double] = []
+    private(set) var weightsOfNodes: [UInt16: Double] = [:]
 
     /// A slot at which a replica set's range could begin.
     private struct Boundary {
@@ -35,7 +38,7 @@ struct Tiling {
     ) {
         var boundaries = Self.boundaries(groups, weights, replicaSets, avoiding: protected)[...]
         var borders: [Int] = []
-        var ideal = 0.0
+        var (ideal, dealt) = (0.0, 0.0)
         for replicaSet in replicaSets.indices.dropLast() {
             ideal += shares[replicaSet]
             // With many replica sets, a part of a share is less than the metrics waver.
@@ -44,6 +47,12 @@ struct Tiling {
                 behind: replicaSet, near: ideal, slack: slack, among: boundaries)
             boundaries = boundaries.drop { $0.slot < border }
             borders.append(border)
+            let below = boundaries.first?.below ?? 1
+            self.weights.append(below - exchange(&dealt, with: below))
+        }
+        self.weights.append(1 - dealt)
+        for (nodes, weight) in zip(replicaSets, self.weights) {
+            for node in nodes { weightsOfNodes[node, default: 0] += weight }
         }
         for group in groups {
             let (first, last) = (Int(group.slots.first.raw), Int(group.slots.last.raw))
@@ -51,11 +60,6 @@ struct Tiling {
             let inside = borders.filter { first < $0 && $0 <= last }
             if !inside.isEmpty { cuts[group.id] = HashSlot(UInt16(inside[inside.count / 2])) }
         }
-    }
-
-    /// Whether no group has to split or move.
-    func isReached(by groups: [ClusterMap.Group]) -> Bool {
-        cuts.isEmpty && groups.allSatisfy { homes[$0.id] == $0.placement.target }
     }
 
     private static func boundaries(

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 public import NodeCore
 public import Raft
 internal import Replication
@@ -7,6 +7,12 @@ internal import Settings
 extension Router {
     /// How many times `request-timeout` a command waits for a backlog at most. A peer's pings do not say whether it advances.
     private static let backlogTimeoutsMax: Int64 = 8
+
+    /// Commands that were queued before this time out, even under backpressure.
+    public static func backlogLimit(_ context: borrowing NodeContext) -> Instant {
+        let timeout = context.configuration.requestTimeout.nanoseconds
+        return context.now.boot - Interval(nanoseconds: backlogTimeoutsMax * timeout)
+    }
 
     /// Suspends the timeouts of a group's commands while its leader works off a backlog. The replies that show this progress may
     /// all go to other nodes' clients.
@@ -25,8 +31,6 @@ extension Router {
                 replicas[group].applier.lag.time(now: now) > .seconds(1)
             else { return }
         }
-        let timeout = context.configuration.requestTimeout.nanoseconds
-        let limit = now - Interval(nanoseconds: Self.backlogTimeoutsMax * timeout)
-        routes[group].extendTimeouts(queuedAfter: limit, now: now)
+        routes[group].extendTimeouts(queuedAfter: Self.backlogLimit(context), now: now)
     }
 }

@@ -3,6 +3,7 @@ internal import CommandTasks
 internal import Commands
 public import NodeCore
 internal import PeerProtocol
+internal import Planning
 internal import RESP
 public import Raft
 internal import Replication
@@ -28,13 +29,17 @@ extension Clients {
     /// The earliest time at which to check overdue commands again. A deadline in the past would make the loop spin while
     /// timeouts are deferred, and would look like another suspension.
     public func earliestTimeout(_ context: borrowing NodeContext) -> Instant {
-        context.now.boot + .milliseconds(defersTimeouts(context) ? 1 : 0)
+        let isDeferred = defersTimeouts(context) || context.now.boot < pacedUntil
+        return context.now.boot + .milliseconds(isDeferred ? 1 : 0)
     }
 
     mutating func expireWaiting(
         _ router: inout Router, _ intake: inout CommandIntake, _ context: inout NodeContext
     ) {
         var limit = context.now.boot - context.configuration.requestTimeout
+        // Leaders may hold writes a little longer than this node knows, and then need time for those that have waited.
+        if context.cluster.relief.isUnderway { pacedUntil = context.now.boot + .seconds(4) }
+        if context.now.boot < pacedUntil { limit = Router.backlogLimit(context) }
         if defersTimeouts(context) { limit = Instant(nanoseconds: .min) }
         for group in router.routes.active {
             router.waitForBacklog(of: group, intake.replicas, context)

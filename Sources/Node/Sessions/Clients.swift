@@ -23,6 +23,8 @@ public import Settings
 public struct Clients: ~Copyable {
     public internal(set) var sessions = SessionTable()
     var dispatcher: Dispatcher
+    /// Until when commands may be waiting for keys to move off a full node.
+    var pacedUntil = Instant(nanoseconds: .min)
     /// The sessions at the etcd front end's port.
     public internal(set) var frontEndCount = 0
     /// The other sessions, which `maxclients` limits.

@@ -208,6 +208,7 @@ extension ClusterStatus {
             "majority_hosts": JSON(majorityMachines.map(\.name)),
             "copysets": .array(copysets.map { JSON($0) }),
             "nodes_until_copyset": JSON(nodesUntilCopyset), "growth": .string(growth),
+            "spread": spread.json,
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
             "groups": .array(groups.map(\.json)), "archive": archive?.json ?? .null,
             "standby": standby?.json ?? .null, "search": search?.json ?? .null,
@@ -261,6 +262,8 @@ extension ClusterStatus.Node {
             "old_settings": .bool(hasOldSettings), "file_differs": JSON(fileDiffers),
             "replicas": .integer(replicas), "leads": JSON(state == "unreachable" ? nil : leaders),
             "http_port": JSON(httpPort), "copyset": JSON(member.copyset),
+            "data_bytes": .integer(dataBytes), "commands_per_second": JSON(traffic?.commands),
+            "busy_percent": JSON(traffic?.busyPercent),
             "storage": storage.map {
                 [
                     "engine": .string($0.engine), "status": .string($0.status),

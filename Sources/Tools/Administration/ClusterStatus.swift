@@ -47,6 +47,10 @@ public struct ClusterStatus: Sendable {
         let occupantReason: String?
         /// How many groups with keys it votes in, leads, and has a read replica of.
         public fileprivate(set) var replicas = 0, leaders = 0, readReplicas = 0
+        /// The size of the groups that it has the keys of.
+        public fileprivate(set) var dataBytes = 0
+        /// Nil if it does not reply.
+        public fileprivate(set) var traffic: SpreadSummary.Traffic?
 
         /// A drained node may be stopped for as long as the operator likes.
         public var needsAttention: Bool {
@@ -130,6 +134,8 @@ public struct ClusterStatus: Sendable {
     public let standby: StandbySummary?
     /// Nil without secondary indexes. It does not affect the verdict.
     public let search: SearchSummary?
+    /// The `traffic` line of the node with the newest map.
+    private let plan: [String: String]
 
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
@@ -149,6 +155,7 @@ public struct ClusterStatus: Sendable {
         }
         guard let map = newest, !map.members.isEmpty else { return nil }
         policy = PolicySummary(map)
+        plan = map.traffic
         replicationFactor = map.replicationFactor
         scarceMachines = map.scarceMachines > 0 ? map.scarceMachines : nil
         scarceReplicas = map.replicasPossible < map.replicasWanted ? map.replicasPossible : nil
@@ -177,6 +184,9 @@ public struct ClusterStatus: Sendable {
                 refusals: own?.refusals ?? [], warnings: own?.warnings ?? [],
                 occupantReason: occupantReasons[member.number])
         }
+        for at in nodes.indices {
+            nodes[at].traffic = reports[nodes[at].member.number].map { .init($0.traffic) }
+        }
         for group in map.groups {
             var judged = judge(group, in: map)
             judged.notice = replies.lazy.compactMap { $0.notices[group.number] }.first
@@ -185,6 +195,9 @@ public struct ClusterStatus: Sendable {
         let labels = Set(map.members.map(\.region)).subtracting([""]).sorted()
         regions = labels.map { RegionSummary($0, in: self, reports: reports) }
     }
+
+    /// It does not affect the verdict.
+    public var spread: SpreadSummary { SpreadSummary(self, plan: plan) }
 
     public var verdict: Verdict {
         max(
@@ -252,6 +265,11 @@ public struct ClusterStatus: Sendable {
             if voters.contains(nodes[at].member.number) { nodes[at].replicas += 1 }
             if readers.contains(nodes[at].member.number) { nodes[at].readReplicas += 1 }
             if leader == nodes[at].member.number { nodes[at].leaders += 1 }
+            if (voters + readers).contains(nodes[at].member.number),
+                !nodes[at].member.flags.contains("witness")
+            {
+                nodes[at].dataBytes += group.bytes
+            }
         }
         let copies = Set(voters + group.target).sorted().map { node in
             let role =

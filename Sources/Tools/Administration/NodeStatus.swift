@@ -114,6 +114,8 @@ public struct NodeStatus: Sendable {
     private(set) var archive: [String: String] = [:]
     /// The fields of `INFO standby`, without their prefix; empty without `standby-of`.
     private(set) var standby: [String: String] = [:]
+    /// Its recent commands, and why some nodes hold no keys; empty if its release is older.
+    private(set) var traffic: [String: String] = [:]
     /// Its secondary indexes; empty if it has none.
     private(set) var search: [String: String] = [:]
     /// The placement policy; empty if no node has a region and no policy is set.
@@ -211,6 +213,7 @@ public struct NodeStatus: Sendable {
         case "archive": archive = line
         case "standby": standby = line
         case "search": search = line
+        case "traffic": traffic = line
         case "notice": notices[number] = line.text("text")
         case "tenant": tenants[line.text("name")] = line.compactMapValues { Int($0) }
         default: break

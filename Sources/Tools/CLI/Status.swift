@@ -106,6 +106,11 @@ struct Status: ParsableCommand {
         ]
     }
 
+    private static func contribution(of node: ClusterStatus.Node) -> [String] {
+        [node.dataBytes > 0 ? "\(FileSize(node.dataBytes))" : "none"]
+            + (node.traffic.map { ["\($0.commands)", "\($0.busyPercent) %"] } ?? ["?", "?"])
+    }
+
     private static func tenantLines(_ status: ClusterStatus) -> [String] {
         let tenants = status.json["tenants"].elements
         guard !tenants.isEmpty else { return [] }
@@ -136,6 +141,8 @@ struct Status: ParsableCommand {
         let hasReaders = status.nodes.contains { $0.readReplicas > 0 }
         var columns = ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS"]
         if status.hasCopysetsToShow { columns.append("COPYSET") }
+        let hasGrown = status.nodes.count > status.replicationFactor
+        if hasGrown { columns += ["DATA", "COMMANDS/S", "BUSY"] }
         if hasReaders { columns.append("READ REPLICAS") }
         if hasStorage { columns += ["STORAGE", "COLD", "HIT RATE", "LOAD P99"] }
         if hasLabels { columns += ["HOST", "ZONE"] }
@@ -150,15 +157,15 @@ struct Status: ParsableCommand {
                 if status.hasCopysetsToShow {
                     row.append(node.member.copyset.map { "\($0)" } ?? "")
                 }
+                if hasGrown { row += contribution(of: node) }
                 if hasReaders { row.append("\(node.readReplicas)") }
                 if hasStorage { row += storage(of: node) }
                 if hasLabels { row += [node.member.machine, node.member.zone] }
                 return status.regions.isEmpty ? row : row + [node.member.region]
             })
         // Advice on adding nodes would distract from a problem, and a cluster that has never grown does not need it.
-        if status.nodes.count > status.replicationFactor, status.verdict == .healthy {
-            lines.append(status.growth)
-        }
+        if hasGrown, status.verdict == .healthy { lines.append(status.growth) }
+        if status.verdict == .healthy { lines += status.spread.notes }
         if let policy = status.policy { lines.append(policy.line) }
         if let archive = status.archive { lines.append(archive.line) }
         if let standby = status.standby { lines.append(standby.line) }

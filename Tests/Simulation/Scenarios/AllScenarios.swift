@@ -14,7 +14,7 @@ extension Scenario {
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
         + documentScenarios + searchScenarios + streamScenarios
-        + smallDiskScenarios + backlogScenarios
+        + smallDiskScenarios + backlogScenarios + spreadScenarios
         + importScenarios + applyScenarios + readerScenarios + mergeScenarios
         + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios

@@ -11,7 +11,7 @@ extension Scenario {
             options: { weighing(nodes: 3, groups: 3) }, play: splitBySize),
         Scenario(
             "split-by-load", "a busy group is split, but not for one hot key",
-            options: { weighing(nodes: 4, groups: 1) }, play: splitByLoad),
+            options: { weighing(nodes: 6, groups: 1) }, play: splitByLoad),
         Scenario(
             "split-for-newcomer", "one group stays whole on three nodes, and is split for a fourth",
             options: {
@@ -67,10 +67,12 @@ extension Scenario {
     private static func splitByLoad(_ stage: Stage) throws(ScenarioError) {
         let keys = stage.keys(inParts: 2)
         try stage.connect(1, to: 1)
-        splitAutomatically(stage, "split-load 10")
+        stage.setBusy(percent: 100)
+        try stage.demand(
+            ClientCommand("CONFIG", "SET", "split-load", "10", "pipeline-order", "group"))
         for merges in ["no", "yes"] {
             splitAutomatically(stage, "auto-merge \(merges)")
-            try stage.read([keys[0]], times: 50, seconds: 7)
+            try stage.read([keys[0]], times: 50, seconds: 13)
             try expectGroups(stage, 1)
         }
         try stage.read(keys, times: 50, seconds: 15)

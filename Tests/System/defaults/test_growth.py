@@ -24,16 +24,18 @@ def key_count(client):
 def fill(members, megabytes):
     """Adds keys that may be evicted, until six nodes hold so much each. Returns their number."""
     client, count = members[0].client(), 0
-    for target in 3, megabytes:
-        while sum(map(used_bytes, members)) < 6 * target * MEGABYTE:
+    # A replica that is moving counts twice, so the first pass can end early.
+    for _ in range(2):
+        while sum(map(used_bytes, members)) < 6 * megabytes * MEGABYTE:
             assert set(pipeline(client, [("SET", "key:%d" % (count + at), "v" * 4000, "EX", 86400) for at in range(100)])) == {b"+OK"}
             count += 100
-        wait(lambda: all(0.8 < used_bytes(node) / MEGABYTE / target < 1.3 for node in members), "an even spread", 60)
+        wait(lambda: all(0.8 < used_bytes(node) / (count * 2000 + MEGABYTE / 4) < 1.3 for node in members), "an even spread", 60)
+    assert key_count(client) == count
     return count
 
 
 def test_pipelines_keep_their_order(site):
-    members = site.cluster(6)
+    members = site.cluster(6, "split-share-size 4mb")
     fill(members, 3)
 
     def produce(number, jobs_at_once):

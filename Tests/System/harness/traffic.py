@@ -56,6 +56,7 @@ class Traffic:
 
     def grow(self):
         """Adds three nodes, and returns when they have their share."""
+        self.cluster.tool("config", "set", "split-share-size", "1")
         self.cluster.add(3)
         for node in self.cluster.nodes[-3:]:
             self.connect(node)

@@ -90,7 +90,7 @@ class Cycle:
 
 
 def test_three_nodes_to_nine_and_back(site):
-    cycle = Cycle(Cluster(site, "merge-after 1"), megabytes=8, kills=2, seconds=180)
+    cycle = Cycle(Cluster(site, "merge-after 1", "split-share-size 4mb"), megabytes=8, kills=2, seconds=180)
     cycle.grow()
     cycle.shrink()
     print(cycle.finish())
@@ -111,9 +111,9 @@ def test_long_request_timeout_does_not_prolong_a_merge(site):
 
 @long
 @pytest.mark.parametrize("groups", [1, 16])
-def test_way_back_with_default_settings(site, groups):
+def test_way_back_with_default_delays(site, groups):
     """Sixteen groups begin to merge after `merge-after`, five minutes."""
-    cycle = Cycle(Cluster(site, "initial-groups %d" % groups), megabytes=50, kills=8, seconds=900)
+    cycle = Cycle(Cluster(site, "initial-groups %d" % groups, "split-share-size 4mb"), megabytes=50, kills=8, seconds=900)
     for phase in [cycle.merge] if groups > 1 else [cycle.grow, cycle.shrink] * 3:
         phase()
     print(cycle.finish())

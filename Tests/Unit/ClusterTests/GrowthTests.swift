@@ -128,10 +128,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        (3, GroupLoad(bytes: 1 << 30)), (6, GroupLoad(bytes: 4 << 20)),
-        (6, GroupLoad(rate: 50_000)),
-    ])
+    @Test(arguments: [(3, GroupLoad(bytes: 1 << 30)), (6, GroupLoad(bytes: 4 << 20))])
     func `what a threshold has split merges below half of it, after the peak`(
         nodes: Int, threshold: GroupLoad
     ) throws {

@@ -14,6 +14,7 @@ import Testing
     {
         var cluster = try ModelCluster(nodes: nodes)
         cluster.settings.mayMerge = merges
+        cluster.settings.demand.isBusy = true
         cluster.settings.policy = SplitPolicy(
             bytes: 1 << 30, shareBytes: 8 << 20, rate: 50_000, groupsMax: most)
         cluster.fill(load)
@@ -31,7 +32,7 @@ import Testing
         func decide(_ bytes: Int, _ protected: ClosedRange<Int>) -> String? {
             let blocks = Array(repeating: GroupLoad(bytes: bytes), count: 128)
             return policy.decide(
-                .all, blocks: blocks, total: GroupLoad(sumOf: blocks), parts: 5,
+                .all, blocks: blocks, most: policy.share(of: GroupLoad(sumOf: blocks), parts: 5),
                 avoiding: Set(protected)
             ).map { "\($0.outcome) \($0.reason) \($0.slot.raw / 128)" }
         }
@@ -48,7 +49,7 @@ import Testing
         for (nodes, groups) in [(4, 4), (5, 8), (6, 2), (8, 8), (9, 8), (12, 4)] {
             #expect(try outcome(nodes: nodes) { _ in GroupLoad(bytes: 4 << 20) }.count == groups)
         }
-        #expect(try outcome(nodes: 4) { _ in GroupLoad(rate: 100_000) }.count == 4)
+        #expect(try outcome(nodes: 12) { _ in GroupLoad(rate: 100_000) }.count == 4)
         #expect(
             try outcome(nodes: 5, most: 2, merges: true) { _ in GroupLoad(bytes: 1 << 20) }.count
                 == 2)

@@ -16,7 +16,7 @@ struct KeyPair: Equatable {
 }
 
 /// Collects the keys of one sampled command, transaction or script.
-final class KeySample {
+public final class KeySample {
     private static let nameBytesMax = 64
 
     /// How many commands it stands for.
@@ -30,13 +30,16 @@ final class KeySample {
         var first = 1
         if case .everyGroup(.watch) = spec.scope { first = WatchMark.firstKey }
         spec.keys.forEachKey(of: request) { position in
-            guard position >= first else { return }
-            let block = Int(HashSlot.of(key: request[position]).raw) / HashSlot.perBlock
-            guard block < low.block || block > high.block else { return }
-            let name = request[position].extracting(first: Self.nameBytesMax + 1).copied
-            if block < low.block { low = (block, name) }
-            if block > high.block { high = (block, name) }
+            if position >= first { add(key: request[position]) }
         }
+    }
+
+    public func add(key: Span<UInt8>) {
+        let block = Int(HashSlot.of(key: key).raw) / HashSlot.perBlock
+        guard block < low.block || block > high.block else { return }
+        let name = key.extracting(first: Self.nameBytesMax + 1).copied
+        if block < low.block { low = (block, name) }
+        if block > high.block { high = (block, name) }
     }
 
     /// Nil if no split could separate the keys.
@@ -59,21 +62,36 @@ final class KeySample {
     }
 }
 
-/// What a replica has sampled since it was last asked.
+/// What an `AffinitySampler` has found since it was last asked.
 public struct AffinityWindow {
     private static let pairsMax = 16
 
     /// All commands, counted exactly.
-    fileprivate(set) var commands = 0
+    public fileprivate(set) var commands = 0
     /// The estimated number of those that ran scripts.
     public fileprivate(set) var scripts = 0
     /// By boundary, the estimated number of commands with keys on both sides; empty if there were none.
-    private(set) var crossings: [Int] = []
+    public private(set) var crossings: [Int] = []
+    /// The samples that have added to them.
+    private var spans: [(boundaries: Range<Int>, weight: Int)] = []
     /// The most frequent pairs of blocks, by the Space-Saving algorithm (Metwally, Agrawal and El Abbadi, 2005).
     private(set) var pairs: [(keys: KeyPair, count: Int)] = []
 
     /// A window without commands.
     public init() {}
+
+    /// The estimated number of commands with keys on both sides of at least one of these boundaries.
+    public func commands(crossingAnyOf boundaries: [Int]) -> Int {
+        spans.reduce(0) {
+            $0 + (boundaries.contains(where: $1.boundaries.contains) ? $1.weight : 0)
+        }
+    }
+
+    /// The printable names of the most frequent pair of keys across one of these boundaries, or else across any; empty if none.
+    public func example(crossingAnyOf boundaries: [Int]) -> String {
+        let crossing = pairs.filter { boundaries.contains(where: $0.keys.boundaries.contains) }
+        return (crossing.isEmpty ? pairs : crossing).max { $0.count < $1.count }?.keys.names ?? ""
+    }
 
     fileprivate mutating func add(_ sample: KeySample) {
         guard let (low, high) = sample.blocks else { return }
@@ -81,6 +99,7 @@ public struct AffinityWindow {
             crossings = Array(repeating: 0, count: HashSlot.count / HashSlot.perBlock)
         }
         for boundary in low + 1...high { crossings[boundary] += sample.weight }
+        spans.append((low + 1..<high + 1, sample.weight))
         if let at = pairs.firstIndex(where: { $0.keys.lowBlock == low && $0.keys.highBlock == high }
         ) {
             pairs[at].count += sample.weight
@@ -92,13 +111,12 @@ public struct AffinityWindow {
     }
 }
 
-/// Samples which keys a replica's commands combine, for `KeyAffinity`. Replicas differ in this, and no reply depends on it.
+/// Samples which keys are used together: in a replica's commands for `KeyAffinity`, and in a node's for its traffic report.
+/// Replicas differ in this, and no reply depends on it.
 ///
 /// A command that is not sampled costs an increment and a comparison. The stride follows the rate of the last window, and
 /// doubles whenever that gives too many samples. So a follower, which nobody asks, soon samples next to nothing.
-///
-/// Reads do not count. Cross-group reads take no locks, so they are no reason to avoid a split.
-struct AffinitySampler {
+public struct AffinitySampler {
     private static let samplesPerWindow = 512
     private static let strideMax = 1 << 20
 
@@ -110,12 +128,14 @@ struct AffinitySampler {
     private var samples = 0
     private var random = SeededGenerator(seed: 1)
 
+    public init() {}
+
     /// Whether `takeWindow` would change nothing.
     var isIdle: Bool { window.commands == 0 && stride == 1 }
 
     /// Counts a command. Returns whether it is to be sampled.
     @inline(__always)
-    mutating func countCommand() -> Bool {
+    public mutating func countCommand() -> Bool {
         window.commands &+= 1
         return window.commands >= next
     }
@@ -151,14 +171,14 @@ struct AffinitySampler {
     }
 
     /// Begins the sample of a command whose keys show only while it runs.
-    mutating func beginSample() -> KeySample { KeySample(weight: advance()) }
+    public mutating func beginSample() -> KeySample { KeySample(weight: advance()) }
 
-    mutating func finish(_ sample: KeySample) {
+    public mutating func finish(_ sample: KeySample) {
         window.add(sample)
         window.scripts += sample.weight
     }
 
-    mutating func takeWindow() -> AffinityWindow {
+    public mutating func takeWindow() -> AffinityWindow {
         let taken = window
         window = AffinityWindow()
         stride = min(max(1, taken.commands / Self.samplesPerWindow), Self.strideMax)

@@ -77,7 +77,7 @@ extension Groups {
         case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
             .compressed, .request, .reply, .readReply, .readIndex, .readIndexReply,
             .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply, .cut,
-            .commandCosts, .mapPiece:
+            .commandCosts, .mapPiece, .traffic:
             invariantFailed("\(kind) is no frame for a replica")
         }
     }
@@ -111,7 +111,7 @@ extension Groups {
         if version > context.cluster.clusterVersion
             || snapshots.outrunsSnapshot(group, replicas, context)
             || snapshots.holdsAllWrites(context)
-            || awaitsMemory(context) && !replicas[group].state.holdsTenants
+            || (awaitsMemory(context) || pacedBytes == 0) && !replicas[group].state.holdsTenants
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
             replicas[group].inbound.spoil(peer, isRead: false)

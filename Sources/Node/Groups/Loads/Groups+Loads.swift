@@ -63,6 +63,10 @@ extension Groups {
         meter.affinity.add(window)
         defer { meters[group] = meter }
         logAffinity(of: group, meter, context)
+        // After a start, the group looks smaller than it is until its indexes are complete.
+        if context.cluster.loads[group.raw] == nil, replicas[group].isBuildingDerivedState {
+            return nil
+        }
         var report = LoadReport(
             group: group.raw, term: term, lastSlot: slots.last, blocks: meter.blocks,
             scripts: meter.scriptRate)

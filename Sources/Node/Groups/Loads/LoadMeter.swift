@@ -70,6 +70,10 @@ public struct LoadMeter {
             sum += rates[at]
             blocks[at] = GroupLoad(bytes: keyspace.bytes(inBlock: block), rate: rate)
         }
-        invariant(GroupLoad(sumOf: blocks).bytes >= 0, "keys take less than no memory")
+        let bytes = GroupLoad(sumOf: blocks).bytes
+        invariant(bytes >= 0, "keys take less than no memory")
+        // Secondary indexes count toward the memory limit, and go wherever their keys go.
+        let derived = Double(keyspace.derivedBytes) / Double(max(1, bytes))
+        for at in blocks.indices { blocks[at].bytes += Int(derived * Double(blocks[at].bytes)) }
     }
 }

@@ -15,7 +15,7 @@ internal import Snapshotting
 internal import Tiering
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what
-/// the node knows first-hand (`self`, `replica`, `reader`, `region`, `notice`, `archive`, `search` and `tenant` lines) from its possibly
+/// the node knows first-hand (`self`, `replica`, `reader`, `region`, `notice`, `traffic`, `archive`, `search` and `tenant` lines) from its possibly
 /// stale map (`member`, `group` and `policy` lines).
 enum StatusReport {
     typealias Line = ClusterReport.Line
@@ -78,7 +78,8 @@ enum StatusReport {
             else {
                 continue
             }
-            let what = notice.kind == .keptTogether ? "not split" : "split for its size"
+            let what =
+                notice.kind == .keptTogether ? "not split" : "split for its size or for memory"
             let text =
                 "\(what): the keys \(notice.keys) are used together; \(Groups.affinityRemedy)"
             lines.append(
@@ -86,6 +87,7 @@ enum StatusReport {
                     texts: [("kind", "notice"), ("text", text)],
                     numbers: [("number", Int(group.raw))]))
         }
+        lines.append(trafficLine(map, engine))
         if let archive = InfoReport.archiveFields(engine) {
             let keys = engine.context.access.secrets.archiveFingerprints.joined(separator: ",")
             let baseTime = Int(engine.archive?.meter.progress.baseTime ?? 0)

@@ -103,20 +103,19 @@ public struct MemoryLimits {
         self.coldBytes = coldBytes
     }
 
-    /// Accounts for a peer's memory. Placement gives all nodes about the same bytes, but none more than its
-    /// `maxmemory`. So this node's own keys tell how full the peer is, or will be once it has caught up.
+    /// Accounts for a peer's memory. Placement gives all nodes with keys about the same bytes, but none more than
+    /// it has memory for. So this node's own keys tell how full the peer is, or will be once it has caught up.
     ///
-    /// - Parameter sharedBytes: what the peer must hold regardless of its `maxmemory`, because it replicates the same
-    ///   groups. Evaluated only if it can matter.
+    /// - Parameter sharedBytes: what the peer must hold regardless of its memory, because it replicates those groups.
+    ///   Evaluated only if it can matter.
     public mutating func add(_ node: Node, sharedBytes: @autoclosure () -> Int = 0) {
         guard node.processBytes > 0 else { return }
         smallestProcessBytes = min(smallestProcessBytes, node.processBytes)
         if node.maxMemory > 0 { smallestMaxMemory = min(smallestMaxMemory ?? .max, node.maxMemory) }
         var held = keyBytes + coldBytes
-        if node.maxMemory > 0, held > node.maxMemory {
-            held = min(held, max(node.maxMemory, sharedBytes()))
-        }
         var capacity = Self.capacity(ofProcess: node.processBytes)
+        let placed = node.maxMemory > 0 ? node.maxMemory : capacity / 4 * 3
+        if held > placed { held = min(held, max(placed, sharedBytes())) }
         if tenantGroups != nil {
             tenantBytesMax = min(tenantBytesMax ?? .max, Self.tenantLimit(on: node, keyBytes: held))
             // Beside a tenant that has taken the whole reserve, the keys leave some more for the others.

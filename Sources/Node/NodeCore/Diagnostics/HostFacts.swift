@@ -61,6 +61,8 @@ public struct HostFacts: Sendable {
     public var auditLinesLost = 0
     /// WAL sync latencies.
     public var syncTimes = LatencyHistogram()
+    /// For how much of the time since the last facts the loop has had work.
+    public var busyPercent = 0
     /// CPU time in microseconds.
     public var userTime: Int64 = 0
     public var systemTime: Int64 = 0

@@ -4,6 +4,7 @@ internal import ChangeConsumers
 internal import Commands
 internal import NodeCore
 internal import RESP
+internal import Replication
 
 /// The last stage of the dispatch. `Clients.endCommand` does the same for the commands that the engine executes.
 extension Dispatcher {
@@ -15,6 +16,9 @@ extension Dispatcher {
     ) {
         if !monitors.isEmpty || gate.audit.isOn || consumers.tracker.isActive || hotKeys.isActive {
             observe(parser.request(over: input), of: &session, context)
+        }
+        if traffic.isActive, traffic.sampler.countCommand() {
+            sampleTraffic(input, of: session, context)
         }
         if let keyProfile, session.transaction == nil, !session.input.wasDenied {
             keyProfile.note(

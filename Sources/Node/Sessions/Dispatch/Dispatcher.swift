@@ -37,6 +37,7 @@ struct Dispatcher: ~Copyable {
     var consumers: ChangeConsumers
     var pause = ClientPause()
     var hotKeys = HotKeys()
+    var traffic = TrafficMeter()
     /// From HOTKEYS START until HOTKEYS RESET.
     var keyProfile: KeyProfile?
     /// Sessions that were closed for exceeding a per-client or total memory limit.

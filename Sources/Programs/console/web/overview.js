@@ -87,7 +87,8 @@ export function overview([range]) {
   return [
     verdict(),
     report?.remedies.length > 0 && card("Next steps", {key: "remedies"}, report.remedies.map(text => h("p.note", `${text}.`))),
-    card("Nodes", {key: "nodes", note: report && plural(report.group_count, "group")}, shown(status, nodes)),
+    card("Nodes", {key: "nodes", note: report && plural(report.group_count, "group")}, shown(status, nodes),
+      report?.spread.notes.length > 0 && h("small.wrap", report.spread.notes.join(" "))),
     report?.groups_needing_attention.length > 0 && attention(report.groups_needing_attention),
     report?.archive && archive(report.archive),
     charts(range),

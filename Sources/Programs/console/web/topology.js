@@ -159,7 +159,7 @@ const facts = rows => h("dl", rows.filter(([, value]) => value || value === 0).m
 function nodeDetails(node) {
   return card(node.name, {key: "details", tools: badge(node.state, tone(node.state))},
     facts([["Address", node.address], ["Region", node.region], ["Zone", node.zone], ["Host", node.host_label], ["Flags", node.flags.join(", ")],
-      ["Copyset", node.copyset], ["Replicas", node.replicas], ["Read replicas", node.read_replicas || null], ["Leads", node.leads], ["Relayed to", node.relayed_to.join(", ")], ["File differs in", node.file_differs.join(", ")]]),
+      ["Copyset", node.copyset], ["Data", size(node.data_bytes)], ["Replicas", node.replicas], ["Read replicas", node.read_replicas || null], ["Leads", node.leads], ["Relayed to", node.relayed_to.join(", ")], ["File differs in", node.file_differs.join(", ")]]),
     h("footer", node.flags.includes("drained") ? button("Use again", () => undrain(node.name)) : button("Drain", () => drain(node.name)),
       button("Remove", () => removeNode(node.name), "danger")));
 }
@@ -209,7 +209,8 @@ export function topology([kind, number]) {
       card("Cluster", {note: report && `${plural(report.nodes.length, "node")} · ${plural(report.group_count, "group")}`, tools: button("Add node", addNode, "primary")},
         h("div", {id: "picture"}, shown(status, () => [ribbon(report, selected), picture(report, selected)])), key(report)),
       report?.regions.length > 0 && regionCard(report),
-      report && card("Copysets", {class: "copysets last-if-narrow"}, copysetTable(report), h("small", report.growth)),
+      report && card("Copysets", {class: "copysets last-if-narrow"}, copysetTable(report),
+        h("small", [report.growth, ...report.spread.notes].join(" "))),
       report && card("Groups", {class: "last-if-narrow"}, groupTable(report))),
     h("div.stack",
       selected ? (kind === "node" ? nodeDetails : groupDetails)(selected, report)

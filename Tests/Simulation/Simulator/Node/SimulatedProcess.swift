@@ -158,6 +158,11 @@ final class SimulatedProcess {
             life: node.life, engine: engine, liveness: liveness, snapshots: snapshots)
         process.findings = findings
         process.hasTimer = timer != nil
+        if configuration.autoSplit {
+            var facts = HostFacts()
+            facts.busyPercent = 100
+            process.newFacts = facts
+        }
         if tier != nil { process.store = store }
         return process
     }
@@ -569,7 +574,7 @@ extension Configuration {
         configuration.autoSplit = options.splitSize > 0
         if configuration.autoSplit {
             configuration.splitSize = options.splitSize
-            configuration.splitShareSize = options.splitSize / 2
+            configuration.splitShareSize = options.spreadsOnDemand ? 0 : options.splitSize / 2
             configuration.splitLoad = 20
             if let seconds = options.mergeAfterSeconds { configuration.mergeAfterSeconds = seconds }
             configuration.splitMaxGroups = max(8, options.groups + 4)

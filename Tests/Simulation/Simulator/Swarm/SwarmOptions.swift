@@ -18,6 +18,8 @@ public struct SwarmOptions: Sendable {
     public var splitSize = 0
     /// `merge-after`, which needs a `splitSize`; nil for the default, which is longer than a run.
     public var mergeAfterSeconds: Int?
+    /// Whether `split-share-size` has its default, so that the keys are spread only for memory and load.
+    public var spreadsOnDemand = false
     /// `archive-interval`; nil without an archive. The nodes take cuts, but no archiver runs.
     public var cutInterval: Interval?
     /// `node-replace-after`; 0: never.
@@ -231,6 +233,8 @@ public struct SwarmOptions: Sendable {
         }
         drawRegions(seed: seed, isWanted: hasRegions)
         drawDefaults(seed: seed)
+        var spreads = SeededGenerator(seed: seed ^ 0x7370_7265)
+        spreadsOnDemand = spreads.happens(0.5)
         // Entries that are lost would bring a delivered job back.
         if largeBytesMax >= 100_000, disk.mode == .always {
             workloads.append(.longReplies)

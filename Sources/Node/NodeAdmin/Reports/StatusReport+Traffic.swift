@@ -1,0 +1,32 @@
+internal import Cluster
+@_spi(Admin) internal import Engine
+internal import Membership
+internal import NodeCore
+internal import PeerProtocol
+internal import Planning
+internal import Raft
+internal import Settings
+
+extension StatusReport {
+    /// This node's recent commands, and why some nodes may hold no keys.
+    static func trafficLine(_ map: ClusterMap, _ engine: borrowing Engine) -> Line {
+        let mean = engine.membership.traffic.mean(of: engine.membership.id.raw)
+        let ranges = engine.context.cluster.ranges
+        let isPending = map.keyGroups.contains {
+            $0.placement.isMoving || $0.parent != nil || map.isSplitting($0.id)
+                || (ranges?.isToChange($0) ?? engine.context.configuration.autoSplit)
+                || engine.context.cluster.loads[$0.id] == nil
+        }
+        let restraint = isPending ? nil : ranges?.restraint
+        let otherwise = isPending ? "pending" : ranges == nil ? "auto-split-off" : "indivisible"
+        return Line(
+            texts: [
+                ("kind", "traffic"), ("keys", mean.keys),
+                ("restraint", restraint?.reason.rawValue ?? otherwise),
+            ],
+            numbers: [
+                ("commands", mean.commands), ("cross-group", mean.crossGroup),
+                ("busy-percent", mean.busyPercent), ("until-bytes", restraint?.untilBytes ?? 0),
+            ])
+    }
+}
