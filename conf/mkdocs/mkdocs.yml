@@ -70,6 +70,7 @@ nav:
       - Running:
           - operating/operations.md
           - operating/scaling.md
+          - Growth: operating/growth.md
           - operating/placement.md
           - operating/monitoring.md
           - operating/console.md
