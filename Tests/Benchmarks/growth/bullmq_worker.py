@@ -7,7 +7,7 @@ import sys
 from bullmq import Job, Queue, Worker
 
 
-async def work(port: int, concurrency: int) -> None:
+async def work(port: int, concurrency: int, filled: asyncio.Barrier) -> None:
     options = {"connection": "redis://127.0.0.1:%d" % port}
     queue = Queue("growth", options)
 
@@ -15,13 +15,15 @@ async def work(port: int, concurrency: int) -> None:
         await queue.add("job", job.data, {"removeOnComplete": True})
         os.write(1, b".")
 
-    for number in range(2 * concurrency):
+    for number in range(concurrency + 2):
         await queue.add("job", number, {"removeOnComplete": True})
+    await filled.wait()
     await Worker("growth", perform, options | {"autorun": False, "concurrency": concurrency}).run()
 
 
 async def main(concurrency: int, *ports: int) -> None:
-    await asyncio.gather(*(work(port, len(range(at, concurrency, len(ports)))) for at, port in enumerate(ports)))
+    filled = asyncio.Barrier(len(ports))
+    await asyncio.gather(*(work(port, len(range(at, concurrency, len(ports))), filled) for at, port in enumerate(ports)))
 
 
 if __name__ == "__main__":

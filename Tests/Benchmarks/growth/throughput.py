@@ -63,7 +63,7 @@ def measure(test: str, options: argparse.Namespace) -> dict[str, Any]:
                 if not results:
                     results["adapted"] = {}
                     # All at once would overload the machine.
-                    for some in clusters[1:-1], clusters[-1:]:
+                    for some in clusters[1:-1], [clusters[0], clusters[-1]]:
                         results["adapted"] |= pool.map(lambda each: (each.name, adapt(each, loads[each.name], options)), some)
                 if valkey:
                     loads[VALKEY] = Requests(valkey, 6 * options.clients_per_node, valkey.workload(test.removesuffix("-cluster")))

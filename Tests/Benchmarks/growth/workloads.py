@@ -17,6 +17,8 @@ from .clusters import GrowingCluster
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 APPLICATIONS_PYTHON = os.path.join(ROOT, ".build", "applications", "bin", "python")
+# The nodes compile the scripts during the first jobs. A round is extended until it has enough jobs, since they complete in waves.
+WARM_UP_JOBS, ROUND_JOBS, ROUND_EXTENSION_MAX = 100, 500, 4
 
 
 class Requests:
@@ -39,7 +41,7 @@ class Workers:
         self.output = cleanup.enter_context(tempfile.TemporaryFile())
         self.errors = cleanup.enter_context(tempfile.TemporaryFile("w+"))
         self.process = spawn(cleanup, *command, stdout=self.output, stderr=self.errors)
-        wait(lambda: self.jobs() > 0, "%s executes no job" % command[-1], 60)
+        wait(lambda: self.jobs() > WARM_UP_JOBS, "%s executes no job" % command[-1], 60)
         self.process.send_signal(signal.SIGSTOP)
 
     def jobs(self) -> int:
@@ -60,8 +62,9 @@ class Workers:
         with self.running():
             time.sleep(2 * timed.WARM_UP_SECONDS)
             before, begun = self.jobs(), time.monotonic()
-            # Jobs complete in waves, and more slowly than requests.
-            time.sleep(2 * seconds)
+            for _ in range(1 + ROUND_EXTENSION_MAX):
+                if self.jobs() - before < ROUND_JOBS:
+                    time.sleep(seconds)
             return (self.jobs() - before) / (time.monotonic() - begun)
 
 
