@@ -1,5 +1,6 @@
 public import Bytes
 public import DataFiles
+internal import Directives
 public import Raft
 public import Recovery
 internal import Server
@@ -44,6 +45,9 @@ public struct RestoreTarget {
             throw BackupProblem.failed(
                 "restore on \(first), the first by name in initial-cluster, and on no other node: \(configuration.nodeName) gets the data from it"
             )
+        }
+        if let objection = configuration.objectionToRelaxedFounding {
+            throw BackupProblem.failed(objection)
         }
         self.configuration = configuration
         keys = try KeyFile(named: configuration.encryptionKeyFile)

@@ -17,6 +17,17 @@ def test_lone_node_needs_confirmation(site):
     assert json.loads(run(TOOL, "status", "-o", "json", "-p", node.port))["relaxed_syncs"] is None
 
 
+def test_restore_needs_confirmation(site):
+    source = site.node("n1").start().ready()
+    run(TOOL, "backup", site.path("backups"), "-p", source.port)
+    node = site.node("r1", RELAXED)
+    node.write()
+    assert CONFIRMATION in run(TOOL, "restore", site.path("backups"), "--config", node.file, code=1)
+    node.lines.append(CONFIRMATION)
+    node.write()
+    run(TOOL, "restore", site.path("backups"), "--config", node.file)
+
+
 def test_only_founders_need_confirmation(site):
     members = site.members(3, RELAXED)
     for node in members:
