@@ -76,10 +76,11 @@ extension Engine {
         case .importing: return changeImport(index, request)
         case .standby: return standby(index, request)
         case .balance:
-            let plan = ClusterReport.plan(self)
+            let plan = ClusterReport.plan(self, for: clients.userName(index))
             return reply(index) { ClusterReport.write(plan, to: &$0) }
         case .status:
-            let lines = StatusReport.lines(self, secure: clients.sessions[index].info.isSecure)
+            let lines = StatusReport.lines(
+                self, for: clients.userName(index), secure: clients.sessions[index].info.isSecure)
             return reply(index) { ClusterReport.write(lines, to: &$0) }
         case .metrics, .events, .hotKeys, .archive:
             let bytes = replyAboutSelf(

@@ -3,12 +3,11 @@ internal import Slots
 
 /// What a node's clients have sent in about a second, and how busy its loop was. The body of a `traffic` frame:
 ///
-///     u8 busy percent | varint commands | varint cross-group commands | count | varint crossings ... | length | keys
+///     u8 busy percent | varint commands | varint cross-group commands | count | varint crossings ...
 public struct TrafficReport: Equatable, Sendable {
     /// The cluster version from which nodes send these.
     public static let since: UInt32 = 8
     static let boundaries = HashSlot.count / HashSlot.perBlock
-    private static let keysBytesMax = 160
     private static let countMax: UInt64 = 1 << 40
 
     public var busyPercent = 0
@@ -17,7 +16,7 @@ public struct TrafficReport: Equatable, Sendable {
     public var crossGroup = 0
     /// By boundary between blocks of slots, how many would have keys on both sides. Empty if none would.
     public var crossings: [Int] = []
-    /// The printable names of two keys that were used together, in different groups if there were such.
+    /// The printable names of two keys that were used together, in different groups if there were such. Peers do not get them.
     public var keys = ""
 
     public init() {}
@@ -42,8 +41,6 @@ public struct TrafficReport: Equatable, Sendable {
         for count in [commands, crossGroup, crossings.count] + crossings {
             bytes.append(varint: min(UInt64(clamping: count), Self.countMax))
         }
-        let keys = Array(keys.utf8.prefix(Self.keysBytesMax))
-        bytes.append(lengthPrefixed: keys.span)
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -53,9 +50,6 @@ public struct TrafficReport: Equatable, Sendable {
         let count = try Self.readCount(&reader)
         guard count == 0 || count == Self.boundaries else { throw .invalid("boundaries") }
         for _ in 0..<count { crossings.append(try Self.readCount(&reader)) }
-        let names = try reader.readLengthPrefixed().copied
-        guard names.count <= Self.keysBytesMax else { throw .invalid("keys of a traffic report") }
-        keys = String(decoding: names, as: UTF8.self)
     }
 
     private static func readCount(_ reader: inout ByteReader) throws(DecodeError) -> Int {

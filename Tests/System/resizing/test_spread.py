@@ -10,7 +10,7 @@ from ..harness import TOOL, run, wait
 from ..harness.cluster import Cluster
 from ..harness.loading import Clients
 from ..harness.marks import long
-from ..harness.resp import call, encoded
+from ..harness.resp import call, encoded, log_in
 from .load import Load
 from .test_cycles import fill
 
@@ -52,6 +52,8 @@ def test_status_explains_nodes_without_data_and_crossing_commands(site):
     with Clients([node.port for node in cluster.serving], 2, encoded("MGET", "a", "b"), lines=3):
         wait(lambda: (status(cluster)["spread"]["cross_group_percent"] or 0) > 90, "the commands cross groups", 30)
         says(cluster, "% of the commands cross groups, with keys such as b a.")
+        assert call(cluster.port, "ACL", "SETUSER", "viewer", "on", ">secret", "~open:*", "+skein.status") == b"+OK"
+        assert [b"$b a" in repr(log_in(cluster.port, *login)("SKEIN.STATUS")).encode() for login in ((), ("viewer", "secret"))] == [True, False]
     assert status(cluster)["spread"]["nodes_without_data"] == []
 
 

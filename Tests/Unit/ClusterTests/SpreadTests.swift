@@ -105,9 +105,7 @@ import Testing
 
     @Test func `a traffic report survives its encoding, and a damaged one is refused`() throws {
         var report = TrafficReport()
-        (report.busyPercent, report.commands, report.crossGroup, report.keys) = (
-            80, 5000, 70, "a b"
-        )
+        (report.busyPercent, report.commands, report.crossGroup) = (80, 5000, 70)
         report.crossings = Array(0..<TrafficReport.boundaries)
         var bytes = ByteBuffer()
         report.encode(into: &bytes)

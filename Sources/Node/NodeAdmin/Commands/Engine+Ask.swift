@@ -84,7 +84,8 @@ extension Engine {
         var writer = ReplyWriter(version: version)
         let words = (1..<request.count).map { request.text($0) }
         switch Self.commandAboutSelf(request) {
-        case .status: ClusterReport.write(StatusReport.lines(self, secure: false), to: &writer)
+        case .status:
+            ClusterReport.write(StatusReport.lines(self, for: user, secure: false), to: &writer)
         case .nodes: ClusterReport.write(ClusterReport.nodeList(self, secure: false), to: &writer)
         case .hotKeys: clients.writeHotKeys(for: user, to: &writer, context)
         case .archive: feedArchiver(request, to: &writer)

@@ -143,7 +143,7 @@ enum ClusterReport {
 
     /// The replica moves in progress, the planned moves in order, the planned leadership transfers, and the groups
     /// whose keys should not be split apart.
-    static func plan(_ engine: borrowing Engine) -> [Line] {
+    static func plan(_ engine: borrowing Engine, for user: [UInt8]) -> [Line] {
         guard let map = engine.membership.map else { return [] }
         let conditions = engine.membership.conditions(
             engine.groups.replicas, engine.peers, engine.context)
@@ -200,7 +200,8 @@ enum ClusterReport {
             let reason = notice.kind == .keptTogether ? "keys-used-together" : "keys-split-apart"
             add("notice", group.id, from: [], to: [], reason)
             lines[lines.count - 1].texts += [
-                ("keys", notice.keys), ("remedy", Groups.affinityRemedy),
+                ("keys", engine.showsKeys(to: user) ? notice.keys : Engine.hiddenKeys),
+                ("remedy", Groups.affinityRemedy),
             ]
         }
         return lines

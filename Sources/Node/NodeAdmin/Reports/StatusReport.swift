@@ -20,7 +20,7 @@ internal import Tiering
 enum StatusReport {
     typealias Line = ClusterReport.Line
 
-    static func lines(_ engine: borrowing Engine, secure: Bool) -> [Line] {
+    static func lines(_ engine: borrowing Engine, for user: [UInt8], secure: Bool) -> [Line] {
         var lines = [ownLine(engine)]
         guard let map = engine.membership.map else { return lines }
         let reached = engine.context.reachedNodes()
@@ -80,14 +80,15 @@ enum StatusReport {
             }
             let what =
                 notice.kind == .keptTogether ? "not split" : "split for its size or for memory"
+            let keys = engine.showsKeys(to: user) ? notice.keys : Engine.hiddenKeys
             let text =
-                "\(what): the keys \(notice.keys) are used together; \(Groups.affinityRemedy)"
+                "\(what): the keys \(keys) are used together; \(Groups.affinityRemedy)"
             lines.append(
                 Line(
                     texts: [("kind", "notice"), ("text", text)],
                     numbers: [("number", Int(group.raw))]))
         }
-        lines.append(trafficLine(map, engine))
+        lines.append(trafficLine(map, engine, for: user))
         if let archive = InfoReport.archiveFields(engine) {
             let keys = engine.context.access.secrets.archiveFingerprints.joined(separator: ",")
             let baseTime = Int(engine.archive?.meter.progress.baseTime ?? 0)
