@@ -29,7 +29,7 @@ QUICK_FOLDER = os.path.join(ROOT, ".build", "quick-report")
 SECTION_SECONDS_MAX = 2400
 # The results keep these, so that the pages can name them.
 FULL = {"rounds": 5, "seconds": 1.5, "keys": 100_000, "memory_keys": 1_000_000, "etcd_megabytes": 256, "tiered_keys": 250_000,
-        "tiered_megabytes": 200, "growth": DEFAULTS}
+        "tiered_megabytes": 200, "growth": DEFAULTS | {"rounds": 3}}
 QUICK = FULL | {"rounds": 1, "seconds": 0.2, "keys": 1000, "memory_keys": 20_000, "etcd_megabytes": 4, "tiered_keys": 10_000,
                 "tiered_megabytes": 32, "growth": DEFAULTS | {"rounds": 1, "seconds": 0.2, "quiet": 1, "clients": 8, "clients_per_node": 2}}
 

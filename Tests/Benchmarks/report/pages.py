@@ -11,7 +11,7 @@ from ..chart import bar_chart
 
 RESULTS = "docs/benchmarks.json"
 PAGES = "README.md", "docs/benchmarks.md", "docs/operating/growth.md"
-SECTIONS = "one-node", "three-nodes", "etcd", "failover", "memory", "growth", "tiering"
+SECTIONS = "one-node", "three-nodes", "etcd", "failover", "memory", "growth", "capacity", "tiering"
 REGION = re.compile(r"(<!-- bench ([\w-]+) -->)(\n?).*?(<!-- end -->)", re.S)
 
 FOLLOWER, USUAL = "Skein, via a follower", "Redis as usually run"
@@ -80,10 +80,11 @@ def comparison(loads, *lines):
 
 
 def commits(sections):
-    """The commit of most sections, and those of the others."""
-    usual = statistics.mode(each["commit"] for each in sections.values())
-    others = ["%s: `%s`" % (name, each["commit"]) for name, each in sections.items() if each["commit"] != usual]
-    return "`%s`" % usual + " (%s)" % ", ".join(others) * bool(others)
+    """With the names of their sections, if there are several."""
+    names = {}
+    for name, each in sections.items():
+        names.setdefault(each["commit"], []).append(name)
+    return "; ".join("`%s`" % commit + " (%s)" % ", ".join(some) * (len(names) > 1) for commit, some in names.items())
 
 
 def circumstances(report):
@@ -113,14 +114,13 @@ def growth_table(title, rows):
 
 
 def growth_rates(results, mode):
-    return {label: {name: median(rounds) for name, rounds in modes[mode].items()} for label, modes in results["throughput"].items() if mode in modes}
+    return {label: {name: median(rounds) for name, rounds in modes[mode].items()} for label, modes in results.items() if mode in modes}
 
 
-def growth_notes(results, sizes):
-    workloads = results["throughput"]
+def growth_notes(workloads, sizes):
     divided = {label: seconds for label, modes in workloads.items() for seconds in modes["adapted"].values() if seconds is not None}
     valkey = ["%s times for %s" % (times(rates["6 nodes"] / rates["Valkey Cluster"]), label.split(",")[0])
-              for label, rates in growth_rates(results, "per node").items() if "Valkey Cluster" in rates]
+              for label, rates in growth_rates(workloads, "per node").items() if "Valkey Cluster" in rates]
     busy = max(median(rounds, "busy") for modes in workloads.values() for mode in ("fixed", "per node") for rounds in modes.get(mode, {}).values())
     return "\n".join([
         "- Each node was limited to %g of a core, and the whole machine was at most %.0f %% busy." % (sizes["cores"], 100 * busy),
@@ -164,7 +164,7 @@ def extremes(results):
             ours, theirs = median(next(iter(servers.values()))), max(median(servers[name]) for name in others)
             yield "%s: %s vs. %s" % (label, number(ours), rival(ours, theirs))
 
-    grown = {label: {name: modes["per node"][name] for name in ("6 nodes", "3 nodes")} for label, modes in results["growth"]["throughput"].items()}
+    grown = {label: {name: modes["per node"][name] for name in ("6 nodes", "3 nodes")} for label, modes in results["growth"].items()}
     return table(["Requests per second", "Worst workload", "Best workload"], [
         ["One node vs. the faster of Redis and Valkey, all syncing every write", *cells(results["one-node"], "Redis", "Valkey")],
         ["Three nodes vs. three members of etcd", *cells(results["etcd"], "etcd")],
@@ -180,7 +180,7 @@ def render(report):
         "growth-fixed": growth_table("%d clients" % sizes["growth"]["clients"], growth_rates(results["growth"], "fixed")),
         "growth-per-node": growth_table("%d clients per node" % sizes["growth"]["clients_per_node"], growth_rates(results["growth"], "per node")),
         "growth-capacity": growth_table("MB loaded with `maxmemory %dmb`" % sizes["growth"]["maxmemory"],
-                                        {"`%s`" % policy: row for policy, row in results["growth"]["capacity"].items()}),
+                                        {"`%s`" % policy: row for policy, row in results["capacity"].items()}),
         "growth-notes": growth_notes(results["growth"], sizes["growth"]),
         "failover": failover(results["failover"]),
         "failover-time": "%.1f s" % (statistics.median(results["failover"]["Skein, kill -9"]["pauses"]) / 1000),

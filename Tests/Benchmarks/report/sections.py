@@ -12,7 +12,8 @@ from Tests.System.harness.resp import call, info
 from .. import etcd as etcd_bench
 from .. import failover as failover_bench
 from .. import tiering as tiering_bench
-from ..growth import capacity, throughput
+from ..growth import capacity as capacity_bench
+from ..growth import throughput
 from ..growth.workloads import WORKLOADS
 from ..loading import skein, wait
 from ..memory import KINDS
@@ -130,8 +131,11 @@ def failover(_, options):
 
 def growth(_, options):
     options = changed(options, **options.growth)
-    return {"throughput": {label: throughput.measure(test, options) for test, (label, _) in WORKLOADS.items()},
-            "capacity": capacity.measure(options)}
+    return {label: throughput.measure(test, options) for test, (label, _) in WORKLOADS.items()}
+
+
+def capacity(_, options):
+    return capacity_bench.measure(changed(options, **options.growth))
 
 
 def memory(_, options):

@@ -9,7 +9,7 @@ from Tests.Benchmarks.growth import capacity
 from ..harness import TOOL, run, wait
 from ..harness.cluster import Cluster
 from ..harness.loading import Clients
-from ..harness.marks import long
+from ..harness.marks import long, slow
 from ..harness.resp import call, encoded, log_in
 from .load import Load
 from .test_cycles import fill
@@ -23,6 +23,7 @@ def says(cluster, text):
     wait(lambda: text in run(TOOL, "status", "-p", cluster.port, code=None), "the status says " + text, 30)
 
 
+@slow
 @pytest.mark.parametrize("size, policy, gain", [(6, "allkeys-lru", 1.7), (4, "noeviction", 1.15)])
 def test_bulk_load_fills_all_nodes(site, size, policy, gain):
     options = argparse.Namespace(dir=site.dir, directive=[], maxmemory=32)

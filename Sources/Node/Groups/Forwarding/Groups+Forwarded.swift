@@ -111,7 +111,8 @@ extension Groups {
         if version > context.cluster.clusterVersion
             || snapshots.outrunsSnapshot(group, replicas, context)
             || snapshots.holdsAllWrites(context)
-            || (awaitsMemory(context) || pacedBytes == 0) && !replicas[group].state.holdsTenants
+            || !replicas[group].state.holdsTenants
+                && (awaitsMemory(context) || pacedBytes == 0 && !pace.takePass(for: peer))
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
             replicas[group].inbound.spoil(peer, isRead: false)

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import NodeCore
 internal import Planning
+internal import Raft
 internal import Settings
 
 /// Slows the growth of this node's keys while some of them are on their way to other nodes, so that memory lasts until they have left.
@@ -26,6 +27,8 @@ struct GrowthPace {
     private var isStalled = false
     /// When a group last split or moved, or the keys were last below `MemoryRelief.fillPacing`.
     private var progressAt: Instant?
+    /// The peers that have had a frame admitted since the keys were last below the ceiling.
+    private var served: Set<NodeID> = []
     /// The bytes of commands that may be in flight: 0 holds all writes, and `.max` none.
     private(set) var flightBytes = Int.max
     /// By how much the keys may grow before writes are held.
@@ -76,6 +79,7 @@ struct GrowthPace {
         headroomBytes = max(0, Int((ceiling - fill) * Double(limit)))
         guard fill > ceiling else {
             heldSince = nil
+            if !served.isEmpty { served = [] }
             flightBytes = max(Self.flightBytesMin, headroomBytes / Self.expansion)
             return
         }
@@ -83,6 +87,10 @@ struct GrowthPace {
         isStalled = now - (heldSince ?? now) >= Self.stallTime
         flightBytes = 0
     }
+
+    /// Whether a peer's frame of writes passes although no bytes are left. This node's own writes take them as soon as there are
+    /// any, so each peer gets one frame whenever that has happened.
+    mutating func takePass(for peer: NodeID) -> Bool { served.insert(peer).inserted }
 
     private static func seconds(_ interval: Interval) -> Double {
         Double(interval.nanoseconds) / 1e9
