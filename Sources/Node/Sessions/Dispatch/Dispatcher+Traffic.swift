@@ -10,7 +10,7 @@ public import Routing
 internal import Settings
 internal import Slots
 
-/// Counts this node's commands for its `TrafficReport`. It is off while all nodes hold the only group.
+/// Counts this node's commands for its `TrafficReport`. It is off on a single node, and while all nodes hold the only group.
 struct TrafficMeter {
     fileprivate(set) var isActive = false
     var sampler = AffinitySampler()
@@ -54,7 +54,7 @@ extension Clients {
         let before = exchange(&dispatcher.traffic.coordinated, with: coordinated)
         guard let map = context.map else { return report }
         dispatcher.traffic.isActive =
-            map.keyGroups.count > 1 || map.members.count > map.replicationFactor
+            map.members.count > (map.keyGroups.count > 1 ? 1 : map.replicationFactor)
         guard dispatcher.traffic.isActive else { return report }
         let starts = map.keyGroups.dropFirst().map { Int($0.slots.first.raw) / HashSlot.perBlock }
         report.busyPercent = context.diagnostics.host.busyPercent
