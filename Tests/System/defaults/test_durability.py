@@ -19,10 +19,11 @@ def test_lone_node_needs_confirmation(site):
 
 def test_restore_needs_confirmation(site):
     source = site.node("n1").start().ready()
+    source.client().ok("SET", "key", "value")
     run(TOOL, "backup", site.path("backups"), "-p", source.port)
     node = site.node("r1", RELAXED)
     node.write()
-    assert CONFIRMATION in run(TOOL, "restore", site.path("backups"), "--config", node.file, code=1)
+    assert CONFIRMATION in run(TOOL, "restore", site.path("backups"), "--config", node.file, code=2)
     node.lines.append(CONFIRMATION)
     node.write()
     run(TOOL, "restore", site.path("backups"), "--config", node.file)
